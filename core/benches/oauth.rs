@@ -9,24 +9,24 @@ use std::sync::Arc;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use oauth_fixture::{SECRET, World, basic, client, soft_crypto};
-use symbolon_core::ask::at_once;
 use symbolon_core::crypto::{Crypto, Ecdsa, PublicPoint, Random, Signature, SigningKey, VerifyingKey};
-use symbolon_core::oauth::{Form, Introspect, IssueToken, Presentation};
+use symbolon_core::oauth::{ClientRequest, Form, Introspect, IssueToken};
+use symbolon_core::request::try_from_view;
 use symbolon_core::state::ClientAuthMethod;
 
-struct Free;
+struct NoopCrypto;
 
-impl Ecdsa for Free {
+impl Ecdsa for NoopCrypto {
     fn signing_key(&self, _: &[u8; 32]) -> Option<Arc<dyn SigningKey>> {
-        Some(Arc::new(Free))
+        Some(Arc::new(NoopCrypto))
     }
 
     fn verifying_key(&self, _: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
-        Some(Arc::new(Free))
+        Some(Arc::new(NoopCrypto))
     }
 }
 
-impl SigningKey for Free {
+impl SigningKey for NoopCrypto {
     fn sign(&self, _: &[u8]) -> Signature {
         [7; 64]
     }
@@ -36,7 +36,7 @@ impl SigningKey for Free {
     }
 }
 
-impl VerifyingKey for Free {
+impl VerifyingKey for NoopCrypto {
     fn verify(&self, _: &[u8], _: &Signature) -> bool {
         true
     }
@@ -46,15 +46,15 @@ impl VerifyingKey for Free {
     }
 }
 
-impl Random for Free {
+impl Random for NoopCrypto {
     fn fill(&self, out: &mut [u8]) {
         out.fill(9);
     }
 }
 
-/// A world in which ten thousand other clients are registered.
+/// Builds a fixture with 10,000 additional clients.
 fn world() -> World {
-    let crypto = Crypto { ecdsa: Arc::new(Free), random: Arc::new(Free), ..soft_crypto(1) };
+    let crypto = Crypto { ecdsa: Arc::new(NoopCrypto), random: Arc::new(NoopCrypto), ..soft_crypto(1) };
     let mut world = World::with(crypto);
     for i in 0..10_000 {
         world.register(&format!("client-{i}"), client(ClientAuthMethod::SecretPost, &["read"]));
@@ -66,22 +66,22 @@ fn bench(criterion: &mut Criterion) {
     let world = world();
     let header = basic("app", SECRET);
     let authorization = Some(header.as_str());
-    let asking = b"grant_type=client_credentials&scope=read+write";
-    criterion.bench_function("form", |bencher| bencher.iter(|| Form::parse(black_box(asking))));
+    let token_body = b"grant_type=client_credentials&scope=read+write";
+    criterion.bench_function("form", |bencher| bencher.iter(|| Form::parse(black_box(token_body))));
     criterion.bench_function("token, signature free", |bencher| {
         bencher.iter(|| {
-            let form = Form::parse(black_box(asking)).expect("a form");
-            let question = IssueToken(Presentation::new(authorization, form));
-            let issued = at_once(&question, &world.view, world.reading(), &world.crypto).expect("an answer");
+            let form = Form::parse(black_box(token_body)).expect("a form");
+            let question = IssueToken(ClientRequest::new(authorization, form));
+            let issued = try_from_view(&question, &world.view, world.reading(), &world.crypto).expect("an answer");
             issued.expect("a token").sign()
         });
     });
-    let about = format!("token={}", world.issued("").access_token);
+    let introspection_body = format!("token={}", world.issued("").access_token);
     criterion.bench_function("introspect, verification free", |bencher| {
         bencher.iter(|| {
-            let form = Form::parse(black_box(about.as_bytes())).expect("a form");
-            let question = Introspect::new(Presentation::new(authorization, form));
-            at_once(&question, &world.view, world.reading(), &world.crypto).expect("an answer")
+            let form = Form::parse(black_box(introspection_body.as_bytes())).expect("a form");
+            let question = Introspect::new(ClientRequest::new(authorization, form));
+            try_from_view(&question, &world.view, world.reading(), &world.crypto).expect("an answer")
         });
     });
 }

@@ -7,9 +7,9 @@ use criterion::{BatchSize, BenchmarkId, Criterion, criterion_group, criterion_ma
 use symbolon_core::crdt::{Delta, DottedStore, Fingerprint, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 
 const SIZES: [u64; 3] = [10_000, 100_000, 1_000_000];
-const CHANGED: u64 = 100;
+const CHANGED_CELLS: u64 = 100;
 
-/// An identifier of 24 bytes. Ids of consecutive numbers lie far apart in the store, as random ids do.
+/// A 24-byte ID. The IDs of consecutive numbers are scattered across the store, as random IDs are.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct CellId([u8; 24]);
 
@@ -41,7 +41,7 @@ fn replica(node: u8) -> ReplicaId {
     ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) }
 }
 
-fn filled(entries: u64) -> Store {
+fn populated_store(entries: u64) -> Store {
     let mut store = Store::new();
     for number in 0..entries {
         store.write(replica((number % 3) as u8), key(number), Value([7; 16]), Hlc(number));
@@ -49,15 +49,15 @@ fn filled(entries: u64) -> Store {
     store
 }
 
-fn changed(store: &Store, entries: u64) -> Store {
+fn with_changes(store: &Store, entries: u64) -> Store {
     let mut ahead = store.clone();
-    for number in 0..CHANGED {
-        ahead.write(replica(0), key(number * (entries / CHANGED)), Value([8; 16]), Hlc(entries + number));
+    for number in 0..CHANGED_CELLS {
+        ahead.write(replica(0), key(number * (entries / CHANGED_CELLS)), Value([8; 16]), Hlc(entries + number));
     }
     ahead
 }
 
-fn gather(store: &Store, peer: &VersionVector) -> Delta<CellId, Value> {
+fn collect_delta(store: &Store, peer: &VersionVector) -> Delta<CellId, Value> {
     let mut cut = store.cut(peer);
     let mut cells = Vec::new();
     while let Some(part) = cut.next_part(64, |_, _| 100, 65_536) {
@@ -66,19 +66,19 @@ fn gather(store: &Store, peer: &VersionVector) -> Delta<CellId, Value> {
     Delta { cells, vector: cut.vector().clone(), floor: cut.floor().clone(), full: cut.is_full() }
 }
 
-fn deltas(criterion: &mut Criterion) {
+fn bench_deltas(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("delta of 100 cells");
     for entries in SIZES {
         let before = resident_kib();
-        let behind = filled(entries);
+        let behind = populated_store(entries);
         let grown = resident_kib().saturating_sub(before);
         println!("{entries} entries of 24 + 16 bytes: {} bytes each", grown * 1024 / entries);
-        let ahead = changed(&behind, entries);
+        let ahead = with_changes(&behind, entries);
         group.bench_function(BenchmarkId::new("cut and parts", entries), |bencher| {
-            bencher.iter(|| black_box(gather(&ahead, behind.vector())));
+            bencher.iter(|| black_box(collect_delta(&ahead, behind.vector())));
         });
-        let delta = gather(&ahead, behind.vector());
-        assert_eq!(delta.cells.len() as u64, CHANGED);
+        let delta = collect_delta(&ahead, behind.vector());
+        assert_eq!(delta.cells.len() as u64, CHANGED_CELLS);
         group.bench_function(BenchmarkId::new("merge", entries), |bencher| {
             let fresh = || (behind.clone(), delta.clone());
             bencher.iter_batched(
@@ -95,10 +95,10 @@ fn deltas(criterion: &mut Criterion) {
     group.finish();
 }
 
-fn writes(criterion: &mut Criterion) {
+fn bench_writes(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("write and take a view");
     for entries in SIZES {
-        let mut store = filled(entries);
+        let mut store = populated_store(entries);
         let mut view = store.clone();
         let mut number = 0;
         group.bench_function(BenchmarkId::from_parameter(entries), |bencher| {
@@ -123,6 +123,6 @@ fn resident_kib() -> u64 {
 criterion_group! {
     name = benches;
     config = Criterion::default().sample_size(20);
-    targets = deltas, writes
+    targets = bench_deltas, bench_writes
 }
 criterion_main!(benches);

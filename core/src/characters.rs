@@ -8,54 +8,56 @@ use crate::state::name::is_invisible;
 
 /// A character that is probably unintended. It is displayed with its code point, its name and the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Suspect(char);
+pub struct SuspiciousChar(char);
 
-impl Suspect {
+impl SuspiciousChar {
     /// The first invisible character or non-ASCII space in a value.
     ///
     /// `source` is the text from which the value was parsed. A character that it does not contain was written as an
     /// escape sequence, and is intended. So are the joiners and selectors that belong to non-Latin scripts and emoji.
-    pub fn hidden(value: &str, source: &str) -> Option<Suspect> {
+    pub fn hidden(value: &str, source: &str) -> Option<SuspiciousChar> {
         let previous = std::iter::once(' ').chain(value.chars());
         let unjoined = value.chars().zip(previous).filter(|(char, previous)| previous.is_ascii() || !joins(*char));
         let mut hidden = unjoined.map(|(char, _)| char).filter(|char| is_hidden(*char));
         // Each distinct character is searched for once, which keeps the time linear.
         let mut escaped = std::collections::BTreeSet::new();
-        hidden.find(|char| escaped.insert(*char) && source.contains(*char)).map(Suspect)
+        hidden.find(|char| escaped.insert(*char) && source.contains(*char)).map(SuspiciousChar)
     }
 
     /// The first suspect in a name, URL, path or hash: a [hidden](Suspect::hidden) character, a line break, or a
     /// typographic quote at either end. A single quote at only one end may be an apostrophe.
-    pub fn in_identifier(value: &str, source: &str) -> Option<Suspect> {
+    pub fn in_identifier(value: &str, source: &str) -> Option<SuspiciousChar> {
         let breaks = ['\r', '\n'].into_iter().filter(|char| value.contains(*char));
         let ends = [value.chars().next(), value.chars().next_back()].into_iter().flatten();
-        let quotes = ends.filter(|char| is_double_quote(*char)).chain(Suspect::enclosing(value).map(|quote| quote.0));
-        Suspect::hidden(value, source)
-            .or_else(|| breaks.chain(quotes).find(|char| source.contains(*char)).map(Suspect))
+        let quotes =
+            ends.filter(|char| is_double_quote(*char)).chain(SuspiciousChar::enclosing(value).map(|quote| quote.0));
+        SuspiciousChar::hidden(value, source)
+            .or_else(|| breaks.chain(quotes).find(|char| source.contains(*char)).map(SuspiciousChar))
     }
 
     /// The opening quote of a value that begins and ends with typographic quotes.
-    pub fn enclosing(value: &str) -> Option<Suspect> {
+    pub fn enclosing(value: &str) -> Option<SuspiciousChar> {
         let mut chars = value.chars();
         let (first, last) = (chars.next()?, chars.next_back()?);
-        (is_curly_quote(first) && is_curly_quote(last)).then_some(Suspect(first))
+        (is_curly_quote(first) && is_curly_quote(last)).then_some(SuspiciousChar(first))
     }
 
     /// The opening quote of a value in straight quotes, which a shell would have removed.
-    pub fn unremoved_quote(value: &str) -> Option<Suspect> {
+    pub fn unremoved_quote(value: &str) -> Option<SuspiciousChar> {
         let encloses = |quote: &char| value.strip_prefix(*quote).is_some_and(|rest| rest.ends_with(*quote));
-        ['"', '\''].into_iter().find(encloses).map(Suspect)
+        ['"', '\''].into_iter().find(encloses).map(SuspiciousChar)
     }
 
     /// The first suspect of any kind in text that is already known to be invalid.
-    pub fn in_invalid(text: &str) -> Option<Suspect> {
-        Suspect::in_identifier(text, text).or_else(|| text.chars().find(|char| is_quote(*char)).map(Suspect))
+    pub fn in_invalid(text: &str) -> Option<SuspiciousChar> {
+        SuspiciousChar::in_identifier(text, text)
+            .or_else(|| text.chars().find(|char| is_quote(*char)).map(SuspiciousChar))
     }
 }
 
 /// Adds the likely cause to the message about an unknown key or name.
 pub fn explain_name(name: &str, message: String) -> String {
-    match Suspect::in_invalid(name) {
+    match SuspiciousChar::in_invalid(name) {
         Some(suspect) => format!("{message} (the name contains {suspect})"),
         None => message,
     }
@@ -72,7 +74,7 @@ pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
     // Control characters are invalid even in strings and comments.
     let control = || line.chars().find(|char| char.is_ascii_control() && *char != '\t');
     if let Some(char) = outside_strings(line).or_else(control) {
-        return format!("{message}: the line contains {}", Suspect(char));
+        return format!("{message}: the line contains {}", SuspiciousChar(char));
     }
     // In an array, the parser takes a hidden character for a value, and fails only at the next value.
     let has_content = |line: &&str| !matches!(line.trim_ascii().chars().next(), None | Some('#'));
@@ -83,7 +85,7 @@ pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
         .and_then(outside_strings)
         .filter(|_| message.contains("comma"))
     {
-        Some(char) => format!("{message}: the preceding line contains {}", Suspect(char)),
+        Some(char) => format!("{message}: the preceding line contains {}", SuspiciousChar(char)),
         None => message.to_owned(),
     }
 }
@@ -137,7 +139,7 @@ fn is_lookalike(char: char) -> bool {
     matches!(char, '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{ff01}'..='\u{ff5e}')
 }
 
-impl fmt::Display for Suspect {
+impl fmt::Display for SuspiciousChar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let description = match self.0 {
             '\u{a0}' | '\u{202f}' => "a non-ASCII space (no-break space): delete it or use a regular space",
@@ -156,6 +158,10 @@ impl fmt::Display for Suspect {
         write!(f, "U+{:04X}, {description}", u32::from(self.0))
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::SuspiciousChar as Suspect;
 
 #[cfg(test)]
 mod tests {
@@ -179,8 +185,8 @@ mod tests {
             ("\u{2018}admins\u{2019}", Some('\u{2018}')),
             ("admins\u{201d}", Some('\u{201d}')),
         ] {
-            assert_eq!(Suspect::in_identifier(value, value), expected.map(Suspect), "{value:?}");
-            assert_eq!(Suspect::in_identifier(value, &value.escape_default().to_string()), None, "{value:?}");
+            assert_eq!(SuspiciousChar::in_identifier(value, value), expected.map(SuspiciousChar), "{value:?}");
+            assert_eq!(SuspiciousChar::in_identifier(value, &value.escape_default().to_string()), None, "{value:?}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! CBOR: the helpers that all encodings of wire and disk share. Nothing here knows what a message or a collection is.
+//! CBOR helpers shared by the wire and disk formats. They are independent of message and collection types.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -11,10 +11,10 @@ use crate::time::Wall;
 /// An encoder into memory, which cannot fail.
 pub(crate) type Enc<'a> = Encoder<&'a mut Vec<u8>>;
 /// The outcome of one encoding step.
-pub(crate) type Step = Result<(), encode::Error<Infallible>>;
+pub(crate) type EncodeResult = Result<(), encode::Error<Infallible>>;
 
 /// The initial capacity of an encoding buffer, in bytes. Most rows and values fit.
-const ROOM: usize = 128;
+const INITIAL_CAPACITY: usize = 128;
 
 impl<C> minicbor::Encode<C> for Wall {
     fn encode<W: encode::Write>(&self, e: &mut Encoder<W>, _: &mut C) -> Result<(), encode::Error<W::Error>> {
@@ -28,18 +28,18 @@ impl<'b, C> minicbor::Decode<'b, C> for Wall {
     }
 }
 
-/// The bytes of a value that has an encoding of its own.
-pub(crate) fn bytes_of(value: &impl minicbor::Encode<()>) -> Vec<u8> {
-    encoded(|e| e.encode(value)?.ok())
+/// Encodes a value as CBOR.
+pub(crate) fn to_cbor(value: &impl minicbor::Encode<()>) -> Vec<u8> {
+    encode_with(|e| e.encode(value)?.ok())
 }
 
-/// Decodes a value that takes up all of `bytes`.
-pub(crate) fn value_of<T: for<'b> minicbor::Decode<'b, ()>>(bytes: &[u8]) -> Result<T, WireFault> {
-    decoded(bytes, |d| Ok(d.decode()?))
+/// Decodes a value, and rejects trailing bytes.
+pub(crate) fn from_cbor<T: for<'b> minicbor::Decode<'b, ()>>(bytes: &[u8]) -> Result<T, WireFault> {
+    decode_with(bytes, |d| Ok(d.decode()?))
 }
 
-/// Copies into `new` the fields of `old` that this build does not know, so that an edit keeps what a newer build wrote. `known` is
-/// `old` as this build encodes it. A value that is no map is not changed.
+/// Copies the fields of `old` that this build does not know into `new`, so that an edit preserves what a newer build
+/// wrote. `known` is `old` as re-encoded by this build. A value that is not a map is returned unchanged.
 pub(crate) fn with_unknown_fields(new: Vec<u8>, old: &[u8], known: &[u8]) -> Vec<u8> {
     let (Some(mut fields), Some(old), Some(known)) = (entries(&new), entries(old), entries(known)) else {
         return new;
@@ -65,7 +65,7 @@ pub(crate) fn with_field(map: &[u8], key: u32, value: &[u8]) -> Option<Vec<u8>> 
 }
 
 fn encode_map(fields: BTreeMap<u32, &[u8]>) -> Vec<u8> {
-    let mut out = Vec::with_capacity(ROOM);
+    let mut out = Vec::with_capacity(INITIAL_CAPACITY);
     let head = Encoder::new(&mut out).map(fields.len() as u64).map(drop);
     head.expect("writing into memory does not fail");
     for (key, value) in fields {
@@ -75,7 +75,7 @@ fn encode_map(fields: BTreeMap<u32, &[u8]>) -> Vec<u8> {
     out
 }
 
-/// The fields of a map with integer keys, unread.
+/// Splits a map with integer keys into its fields, without decoding their values.
 fn entries(bytes: &[u8]) -> Option<BTreeMap<u32, &[u8]>> {
     let mut d = Decoder::new(bytes);
     let len = map(&mut d).ok()?;
@@ -89,7 +89,7 @@ fn entries(bytes: &[u8]) -> Option<BTreeMap<u32, &[u8]>> {
     Some(entries)
 }
 
-/// Why bytes do not decode. The text states what was expected, never what was found.
+/// A decoding error. The message never includes the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WireFault(pub &'static str);
 
@@ -108,19 +108,19 @@ impl From<decode::Error> for WireFault {
 }
 
 /// The bytes that `write` produces.
-pub(crate) fn encoded(write: impl FnOnce(&mut Enc<'_>) -> Step) -> Vec<u8> {
-    encoded_in(Vec::with_capacity(ROOM), write)
+pub(crate) fn encode_with(write: impl FnOnce(&mut Enc<'_>) -> EncodeResult) -> Vec<u8> {
+    encode_into(Vec::with_capacity(INITIAL_CAPACITY), write)
 }
 
 /// Appends the bytes that `write` produces to `out`, whose capacity the caller may have reserved.
-pub(crate) fn encoded_in(mut out: Vec<u8>, write: impl FnOnce(&mut Enc<'_>) -> Step) -> Vec<u8> {
+pub(crate) fn encode_into(mut out: Vec<u8>, write: impl FnOnce(&mut Enc<'_>) -> EncodeResult) -> Vec<u8> {
     write(&mut Encoder::new(&mut out))
         .expect("writing into memory does not fail, and no field has an encoder that does");
     out
 }
 
 /// Decodes all of `bytes` with `read`.
-pub(crate) fn decoded<'b, T>(
+pub(crate) fn decode_with<'b, T>(
     bytes: &'b [u8],
     read: impl FnOnce(&mut Decoder<'b>) -> Result<T, WireFault>,
 ) -> Result<T, WireFault> {
@@ -134,7 +134,7 @@ pub(crate) fn decoded<'b, T>(
 
 /// The length of a definite array of at most `max` items.
 pub(crate) fn array(d: &mut Decoder<'_>, max: usize) -> Result<usize, WireFault> {
-    bounded(d.array()?, max)
+    check_len(d.array()?, max)
 }
 
 /// An array of exactly `len` items.
@@ -147,10 +147,11 @@ pub(crate) fn tuple(d: &mut Decoder<'_>, len: usize) -> Result<(), WireFault> {
 
 /// The length of a definite map of at most 256 entries.
 pub(crate) fn map(d: &mut Decoder<'_>) -> Result<usize, WireFault> {
-    bounded(d.map()?, 256)
+    check_len(d.map()?, 256)
 }
 
-/// Items of a definite array of at most `max`. Memory grows with what is read, not with what is claimed.
+/// Decodes a definite-length array of at most `max` items. The declared length is untrusted, so preallocation is
+/// capped.
 pub(crate) fn list<'b, T>(
     d: &mut Decoder<'b>,
     max: usize,
@@ -190,7 +191,7 @@ pub(crate) fn fields<'b>(
     Ok(())
 }
 
-fn bounded(len: Option<u64>, max: usize) -> Result<usize, WireFault> {
+fn check_len(len: Option<u64>, max: usize) -> Result<usize, WireFault> {
     let len = len.ok_or(WireFault("indefinite lengths are not allowed"))?;
     usize::try_from(len).ok().filter(|len| *len <= max).ok_or(WireFault("too many items"))
 }

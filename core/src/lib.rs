@@ -8,9 +8,9 @@
 pub mod admin;
 pub mod admission;
 pub mod apps;
-pub mod ask;
 pub mod characters;
 mod codec;
+mod compat;
 pub mod config;
 pub mod crdt;
 pub mod crypto;
@@ -24,8 +24,13 @@ pub mod mutants;
 pub mod oauth;
 pub mod query;
 pub mod replica;
+pub mod request;
 pub mod state;
 pub mod testkit;
 pub mod time;
 pub mod uri;
 pub mod wire;
+
+// Released names.
+#[doc(hidden)]
+pub use self::request as ask;

@@ -1,8 +1,8 @@
-//! Mutants: rules of this crate that tests can switch off one at a time, to prove that some check notices. Without
-//! the feature `mutants`, [`on`] is always false, and the hooks cost nothing in production.
+//! Mutants: deliberate bugs that tests enable one at a time, to prove that some check detects each of them. Without
+//! the `mutants` feature, [`on`] is always false, so the hooks cost nothing in production.
 
-/// A rule that can be switched off. Each is one condition at the place where the rule is kept. The testbed's
-/// catalogue in `sim/src/mutants/` names the check that catches it, or tests of this crate do.
+/// A deliberate bug, implemented as one condition where a rule is enforced. It is caught by this crate's tests, or by
+/// the check named in the simulator's catalogue in `sim/src/mutants/`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs, reason = "the testbed's catalogue describes each mutant")]
 pub enum Mutant {
@@ -58,7 +58,7 @@ pub enum Mutant {
     NodeInvitationOutlivesCreator,
     PrunedTokenEndsLinks,
     FirstFactorEndsLinks,
-    // The roster.
+    // Cluster membership.
     FormerWrappingKept,
     MembersExpel,
     OutComesBack,
@@ -178,7 +178,7 @@ pub enum Mutant {
     KerberosUndoesSignOut,
     DisabledHbacRuleAllows,
     HbacRemovalDeferred,
-    // Apps and devices of people.
+    // Authorization codes, refresh tokens, devices and consent.
     StolenCodeServed,
     RefreshedAfterLogout,
     RefreshNeverSpent,
@@ -207,7 +207,7 @@ pub enum Mutant {
     UnprovedLetIn,
     WithdrawnSecretKept,
     PreviousSecretRefused,
-    // Links by which people get in, and second factors.
+    // Links, forward auth, API tokens, app passwords, MCP, SAML and second factors.
     LinkWithoutCutoffs,
     LinkMakerUnjudged,
     SiteCookieOutlivesSession,
@@ -308,7 +308,7 @@ pub enum Mutant {
     LinkFormUsesLatestLink,
     ConsoleDenyAllAllowsAll,
     StaleFormOverwrites,
-    // Groups of people.
+    // Groups and claims.
     GroupsToldToAll,
     GroupsUnfiltered,
     AccessTokenClaimsUnscoped,
@@ -341,7 +341,7 @@ pub enum Mutant {
     RemovedUserKeepsAccess,
     OutageSignsOut,
     PartialAnswerSignsOut,
-    // Credentials, and what ends them.
+    // Credentials and their revocation.
     OfflineOutlivesCutoff,
     EndedSessionReturns,
     SessionNotContinued,
@@ -361,7 +361,7 @@ pub enum Mutant {
     VerifierOptional,
     RefreshWidensScope,
     ExchangeOwnGrant,
-    // Nodes that lack news.
+    // Nodes with stale data.
     UnheardIsNo,
     UnknownKeyRevoked,
     // Denials.

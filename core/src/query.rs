@@ -1,6 +1,6 @@
-//! Queries between members: one node asks another for something that is not part of the replicated state. Question and answer are frames,
-//! so each is signed by its sender, encrypted to its receiver, and accepted only once. This module opens no connection, and knows no kind
-//! of query.
+//! Encodes and authenticates queries, with which one member requests data that is not replicated from another.
+//! Requests and responses are frames: each is signed by its sender, encrypted to its receiver and accepted only once.
+//! This module performs no I/O and is independent of the kinds of queries.
 
 use std::time::Duration;
 
@@ -15,15 +15,16 @@ use crate::time::Wall;
 use crate::wire::message::Nonce;
 use crate::wire::query;
 
-/// Bytes of a question. A section of the settings must fit. Builds without replicated settings accept only 16 KiB.
+/// The maximum size of a request. A section of the settings must fit. Builds without replicated settings accept only
+/// 16 KiB.
 pub const MAX_QUESTION_BYTES: usize = 128 << 10;
-/// Bytes of an answer.
+/// The maximum size of a response.
 pub const MAX_ANSWER_BYTES: usize = 512 << 10;
 
 /// This node, as a party to queries.
 #[derive(Clone, Copy)]
 pub struct QueryParty<'a> {
-    /// Who belongs to the cluster, and who this node is.
+    /// The state that provides the membership and this node's identity.
     pub view: &'a View,
     /// Cryptography.
     pub crypto: &'a Crypto,
@@ -38,21 +39,21 @@ pub struct QueryParty<'a> {
 /// An authenticated query from another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
-    /// Who asks.
+    /// The sender.
     pub from: NodeId,
     /// The name of the query's kind, which this build may not support.
     pub kind: String,
-    /// The question.
+    /// The request body.
     pub question: Vec<u8>,
     /// The nonce of the frame that carried the query.
     nonce: Nonce,
 }
 
 impl QueryParty<'_> {
-    /// The frame that asks another member, and its nonce, which the answer will name.
+    /// Builds a query frame for `member`. Also returns its nonce, which the response must repeat.
     ///
     /// # Errors
-    /// [`Reject::NotAdmitted`] if that node is no member, [`Reject::Oversized`] for a question that is too long.
+    /// [`Reject::NotAdmitted`] if the node is not a member, or [`Reject::Oversized`] if the request is too long.
     pub fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<(Vec<u8>, Nonce), Reject> {
         if question.len() > MAX_QUESTION_BYTES {
             return Err(Reject::Oversized);
@@ -79,7 +80,7 @@ impl QueryParty<'_> {
         Ok(Query { from, kind, question, nonce: packet.nonce })
     }
 
-    /// The frame that answers a query, or explains in a sentence why there is no answer.
+    /// Builds the response frame for a query, with either a body or an error message.
     ///
     /// # Errors
     /// As for [`QueryParty::ask`].
@@ -94,9 +95,9 @@ impl QueryParty<'_> {
     /// Opens the answer of `member` to the query with the nonce `asked`.
     ///
     /// # Errors
-    /// Why the frame is refused. A refusal of the member is no error.
+    /// Returns the reason for rejecting the frame. An error reported by the member is the inner `Err`.
     pub fn read_answer(&self, member: NodeId, asked: Nonce, frame: &[u8]) -> Result<Result<Vec<u8>, String>, Reject> {
-        // The answer names our nonce, so it is fresh whatever the clocks say.
+        // The response repeats our nonce, which proves freshness regardless of clock skew.
         let (from, packet) = self.open(frame, Purpose::QueryAnswer, Duration::MAX)?;
         let (answers, answer) = query::decode_answer(&packet.body)?;
         if (from, answers) == (member, asked) { Ok(answer) } else { Err(Reject::Mismatched) }

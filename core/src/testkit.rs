@@ -1,14 +1,14 @@
-//! The parts from which tests and simulations build nodes in one process: a configuration, a disk that is a map, and slow
-//! work that is done at once. It schedules nothing, and a node that serves uses none of it.
+//! Building blocks for in-process nodes in tests and simulations: a configuration, an in-memory disk, and stubs for
+//! slow work. This module schedules nothing, and production nodes do not use it.
 
 pub mod kerberos;
 
 use std::collections::BTreeMap;
 
 use crate::admin::PeerInfo;
-use crate::ask::{ArbiterReply, ArbiterRequest, Attested, Work, Worked};
 use crate::config::{Config, StaticUser};
 use crate::replica::{IdentityKeys, Row, Table};
+use crate::request::{ArbiterReply, ArbiterRequest, DirectoryResponse, Work, WorkResult};
 use crate::state::{ClaimStatus, PinnedPeer};
 use crate::wire::row;
 
@@ -49,22 +49,22 @@ pub fn peer(keys: &IdentityKeys, config: &Config) -> PeerInfo {
     }
 }
 
-/// Does slow work at once. A password is its own hash, apps hear whatever they are told, and other servers are silent.
-/// For decisions without a replica, a majority arbitrates new codes and every claim is granted.
-pub fn work(work: Work) -> Worked {
+/// Performs slow work immediately. A password is its own hash, logout tokens are always delivered, and other servers
+/// are unreachable. For decisions without a replica, a majority arbitrates new codes and every claim is granted.
+pub fn work(work: Work) -> WorkResult {
     match work {
-        Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
-        Work::HashPassword { password } => Worked::Hashed(password.to_string()),
-        Work::GenerateRsaKey => Worked::RsaKey(b"a key for fake RSA".to_vec().into()),
-        Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
-        Work::AskDirectory(_) => Worked::Attested(Attested::Silent),
+        Work::VerifyPassword { password, hash } => WorkResult::Verified { matches: *password == hash, hash },
+        Work::HashPassword { password } => WorkResult::Hashed(password.to_string()),
+        Work::GenerateRsaKey => WorkResult::RsaKey(b"a key for fake RSA".to_vec().into()),
+        Work::Call(call) => WorkResult::Called { address: call.address, text: None, is_new: true },
+        Work::AskDirectory(_) => WorkResult::Attested(DirectoryResponse::Silent),
         Work::Settle(_) => unreachable!("the replica does this itself"),
-        Work::Arbitrate(ArbiterRequest::Choose { .. }) => Worked::Arbitrated(ArbiterReply::Majority),
+        Work::Arbitrate(ArbiterRequest::Choose { .. }) => WorkResult::Arbitrated(ArbiterReply::Majority),
         Work::Arbitrate(ArbiterRequest::Claim { .. }) => {
-            Worked::Arbitrated(ArbiterReply::Claimed(ClaimStatus::Granted))
+            WorkResult::Arbitrated(ArbiterReply::Claimed(ClaimStatus::Granted))
         }
-        Work::Tell { app, .. } => Worked::Told { app, heard: true },
-        Work::Fetch { address, .. } => Worked::Fetched { address, text: None, is_fresh: true },
+        Work::Tell { app, .. } => WorkResult::Told { app, heard: true },
+        Work::Fetch { address, .. } => WorkResult::Fetched { address, text: None, is_fresh: true },
     }
 }
 

@@ -57,7 +57,7 @@ pub fn without_default_port<'a>(scheme: &str, authority: &'a str) -> &'a str {
 pub(crate) fn authority_or_scheme(uri: &str) -> &str {
     let (scheme, rest) = uri.split_once(':').unwrap_or((uri, ""));
     let host = rest.strip_prefix("//").and_then(|rest| rest.split(['/', '?']).next());
-    let is_web = Components::of(uri).is_some_and(|uri| uri.default_port().is_some());
+    let is_web = Components::parse(uri).is_some_and(|uri| uri.default_port().is_some());
     match host.filter(|host| !host.is_empty()) {
         Some(host) if is_web => host,
         Some(host) => &uri[..scheme.len() + "://".len() + host.len()],
@@ -108,7 +108,7 @@ pub(crate) struct Components<'a> {
 
 impl<'a> Components<'a> {
     /// `None` if the text has no scheme.
-    pub fn of(uri: &'a str) -> Option<Components<'a>> {
+    pub fn parse(uri: &'a str) -> Option<Components<'a>> {
         let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
         let (rest, suffix) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
         let Some(rest) = rest.strip_prefix("//") else {
@@ -131,7 +131,7 @@ impl<'a> Components<'a> {
 /// The normal form of an http or https URL (RFC 3986, sections 6.2.2 and 6.2.3), for comparison only. `None` for any
 /// other text. An internationalized host is not converted, because that mapping is not part of RFC 3986.
 pub fn normalized(url: &str) -> Option<String> {
-    let url = Components::of(url)?;
+    let url = Components::parse(url)?;
     let (default_port, host) = (url.default_port()?, url.host.filter(|host| !host.is_empty())?);
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')?.parse::<core::net::Ipv6Addr>().ok());
     let host = match address {
@@ -193,7 +193,7 @@ pub(crate) fn sector_host(address: &str) -> Option<&str> {
 
 /// Returns true if any program on the browser's machine could receive this address: a loopback address, or a private-use scheme.
 pub fn is_on_this_machine(uri: &str) -> bool {
-    let Some((scheme, rest)) = parts(uri) else { return true };
+    let Some((scheme, rest)) = split_scheme(uri) else { return true };
     let authority = rest.trim_start_matches('/').split(['/', '?', '#']).next().unwrap_or_default();
     let host = match authority.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),
@@ -209,15 +209,16 @@ pub fn is_on_this_machine(uri: &str) -> bool {
 }
 
 /// The scheme in small letters, and what follows its colon.
-pub(crate) fn parts(uri: &str) -> Option<(String, &str)> {
+pub(crate) fn split_scheme(uri: &str) -> Option<(String, &str)> {
     let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
     Some((scheme.to_ascii_lowercase(), rest))
 }
 
 /// Converts the scheme and the host of a web address to lower case, as browsers send them (RFC 3986, section 6.2.2.1). Other addresses stay
 /// as they are.
-pub(crate) fn with_small_host(uri: &str) -> String {
-    let Some((scheme, rest)) = parts(uri).filter(|(scheme, _)| matches!(scheme.as_str(), "https" | "http")) else {
+pub(crate) fn with_lowercase_host(uri: &str) -> String {
+    let Some((scheme, rest)) = split_scheme(uri).filter(|(scheme, _)| matches!(scheme.as_str(), "https" | "http"))
+    else {
         return uri.to_owned();
     };
     let path = rest.strip_prefix("//").and_then(|rest| rest.find(['/', '?', '#']));

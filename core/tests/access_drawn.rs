@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use symbolon_core::admin::{Verdict as Told, Why};
-use symbolon_core::ask::Outcome;
+use symbolon_core::admin::{AccessExplanation as Told, ExplainAccess};
 use symbolon_core::oauth::{Authorization, TokenReply};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{
-    AppDenial, AppRule, Authenticator, Collection, Group, Member, Membership, RecoveryCodes, SecondFactor, Sub,
-    status,
+    AppDenial, AppRule, Authenticator, Collection, CollectionValue, Group, Membership, RecoveryCodes, SecondFactor,
+    Sub, status,
 };
 
 use crate::oauth_fixture::flow::{EVA, Flow};
@@ -18,18 +18,18 @@ use crate::oauth_fixture::*;
 const GROUPS: [&str; 3] = ["staff", "family", "guests"];
 const STATES: usize = 2_000;
 
-struct Drawn {
+struct RandomState {
     chance: ChaCha8Rng,
     flow: Flow,
 }
 
-impl Drawn {
+impl RandomState {
     fn once_in(&mut self, times: u32) -> bool {
         self.chance.next_u32().is_multiple_of(times)
     }
 
     /// Stores a value, or removes it if `value` is `None`.
-    fn set<T: Member>(&mut self, id: &str, value: Option<&T>) {
+    fn set<T: CollectionValue>(&mut self, id: &str, value: Option<&T>) {
         let is_there = self.flow.world.view.get::<T>(id).is_some();
         match value {
             Some(value) => self.flow.world.put(id, value),
@@ -43,8 +43,8 @@ impl Drawn {
         (!self.once_in(4)).then_some(named)
     }
 
-    /// Draws a new state: who is in which group, and who may use the app `web`.
-    fn change(&mut self) {
+    /// Generates new group memberships and access rules for the app `web`.
+    fn randomize(&mut self) {
         for group in GROUPS {
             let (exists, belongs, was_another) = (!self.once_in(5), self.once_in(2), self.once_in(8));
             self.set(group, exists.then_some(&Group::default()));
@@ -68,7 +68,7 @@ impl Drawn {
     }
 
     /// Tries each way of accessing the app, and returns which ones succeed.
-    fn ways(&self, tokens: &TokenReply) -> [(&'static str, bool); 4] {
+    fn try_access_paths(&self, tokens: &TokenReply) -> [(&'static str, bool); 4] {
         let flow = &self.flow;
         let refresh = tokens.refresh_token.as_deref().expect("it may refresh");
         [
@@ -81,19 +81,19 @@ impl Drawn {
 }
 
 #[test]
-fn why_says_what_happens() {
+fn access_explanation_matches_actual_access() {
     let mut flow = Flow::new();
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("everybody may use it");
-    let mut drawn = Drawn { chance: ChaCha8Rng::seed_from_u64(1), flow };
+    let mut drawn = RandomState { chance: ChaCha8Rng::seed_from_u64(1), flow };
     let mut seen = BTreeSet::new();
     for number in 0..STATES {
-        drawn.change();
-        let why = Why { user: "eva".into(), client: "web".into() };
+        drawn.randomize();
+        let why = ExplainAccess { user: "eva".into(), client: "web".into() };
         let Outcome::Done { answer: Ok(Told { barred, .. }), .. } = drawn.flow.world.decide(&why) else {
             panic!("both are there")
         };
-        for (way, is_open) in drawn.ways(&tokens) {
+        for (way, is_open) in drawn.try_access_paths(&tokens) {
             assert_eq!(barred.is_none(), is_open, "state {number}: {way}, and why says {barred:?}");
         }
         seen.insert(barred.map_or("", |barred| barred.name()));

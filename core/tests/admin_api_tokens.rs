@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Question, Refusal, at_once};
 use symbolon_core::config::{CUTOFF_TTL, Config, Without};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink};
 use symbolon_core::replica::{Row, Table};
+use symbolon_core::request::{Actor, Question, Refusal, try_from_view};
 use symbolon_core::state::{ApiToken, Capability, Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{self, ADMINS, USER};
 use symbolon_core::time::Now;
@@ -38,29 +38,29 @@ fn request(name: &str) -> CreateApiToken {
     CreateApiToken { name: name.into(), role: TokenRole::Admin, grants: [].into(), lifetime: YEAR, owner, creator }
 }
 
-fn create(cluster: &mut Cluster, place: usize) -> CreatedApiToken {
-    cluster.ask(place, request("deploy")).expect("a valid request")
+fn create(cluster: &mut Cluster, index: usize) -> CreatedApiToken {
+    cluster.ask(index, request("deploy")).expect("a valid request")
 }
 
 fn presented(token: &CreatedApiToken) -> AuthenticateApiToken {
     AuthenticateApiToken { token: token.token.clone() }
 }
 
-fn access(cluster: &mut Cluster, place: usize, token: &CreatedApiToken) -> Result<TokenAccess, ApiTokenFault> {
-    cluster.ask(place, presented(token))
+fn access(cluster: &mut Cluster, index: usize, token: &CreatedApiToken) -> Result<TokenAccess, ApiTokenFault> {
+    cluster.ask(index, presented(token))
 }
 
 /// The answer of a view at a later time, when all cutoffs have been forgotten.
 fn later(cluster: &Cluster, token: &CreatedApiToken, after: Duration) -> Result<TokenAccess, ApiTokenFault> {
     let (node, now) = (&cluster.nodes[0], cluster.now(0));
     let view = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
-    at_once(&presented(token), &view, Now { wall: now.wall.after(after), ..now }, &node.crypto)
+    try_from_view(&presented(token), &view, Now { wall: now.wall.after(after), ..now }, &node.crypto)
         .expect("a known token")
 }
 
-fn disable_and_enable(cluster: &mut Cluster, place: usize, name: &str) {
+fn disable_and_enable(cluster: &mut Cluster, index: usize, name: &str) {
     for disabled in [true, false] {
-        cluster.ask(place, SetDisabled { name: name.into(), disabled }).expect("the user exists");
+        cluster.ask(index, SetDisabled { name: name.into(), disabled }).expect("the user exists");
     }
 }
 
@@ -84,7 +84,7 @@ const ENDINGS: [(&str, Ending); 4] = [
         cluster.ask(0, DeleteUser { name: "ada".into() }).expect("she exists");
         cluster.ask(0, new_user("ada", &[ADMINS])).expect("the name is free");
     }),
-    ("revoking everything", |cluster, _| drop(cluster.ask(0, EndEverything).expect("it cannot fail"))),
+    ("revoking everything", |cluster, _| drop(cluster.ask(0, RevokeEverything).expect("it cannot fail"))),
 ];
 
 #[test]
@@ -118,8 +118,8 @@ fn ended_token_stays_ended_after_a_later_concurrent_transfer_and_without_cutoffs
         cluster.run_ms(1_000);
         cluster.ask(1, transfer(&token, "ben")).expect("this side has not received the change");
         heal(&mut cluster);
-        for place in [0, 1] {
-            assert_eq!(access(&mut cluster, place, &token), Err(ApiTokenFault::Revoked), "{event}");
+        for index in [0, 1] {
+            assert_eq!(access(&mut cluster, index, &token), Err(ApiTokenFault::Revoked), "{event}");
         }
         assert_eq!(later(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
         let successor = create(&mut cluster, 0);
@@ -176,10 +176,10 @@ fn accepting_a_backup_ends_its_tokens() {
     let mut cluster = cluster(2);
     let token = create(&mut cluster, 0);
     cluster.run_ms(2_000);
-    (0..2).for_each(|place| cluster.kill(place));
+    (0..2).for_each(|index| cluster.kill(index));
     let meta: Row =
         testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
-    let restored = meta.put_back(cluster.now(0).wall).expect("a meta row");
+    let restored = meta.mark_restored(cluster.now(0).wall).expect("a meta row");
     testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
     cluster.boot(0).expect("an intact disk");
     cluster.run_ms(40_000);

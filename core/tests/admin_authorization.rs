@@ -7,10 +7,10 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::apply::{self, ApplySteps, Object, Plan, Run};
 use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Context, Known, Question, Refusal, UserDenial};
 use symbolon_core::config::Config;
 use symbolon_core::login::{LinkPurpose, MakeEnrolmentLink, MakeLink, RevokeAppPasswords, Session, session};
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::oauth::RevokeConsent;
+use symbolon_core::request::{Actor, Context, Question, Refusal, UserDenial, WorkResults};
 use symbolon_core::state::{Enrolment, ObjectKind, TokenDenial, TokenGrant, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
@@ -53,11 +53,11 @@ impl Fixture {
 
     fn read<T>(&self, read: impl FnOnce(&Context<'_>) -> T) -> T {
         let node = &self.0.nodes[0];
-        read(&Context { state: &node.view, known: &Known::default(), now: self.0.now(0), crypto: &node.crypto })
+        read(&Context { state: &node.view, known: &WorkResults::default(), now: self.0.now(0), crypto: &node.crypto })
     }
 
     fn session(&self, user: &str, age_minutes: u64) -> Principal {
-        let (_, new) = self.read(|on| session::seal(on, user, on.state.user(user)?.sub, &["pwd"])).expect("a user");
+        let (_, new) = self.read(|on| session::issue(on, user, on.state.user(user)?.sub, &["pwd"])).expect("a user");
         let authenticated = new.authenticated.before(Duration::from_secs(60 * age_minutes));
         Principal::Session(Arc::new(Session { authenticated, ..new }))
     }
@@ -115,7 +115,10 @@ fn session_that_loses_its_rights_during_a_request_writes_nothing() {
         assert_eq!(f.by(&ada, add("first", &[ADMINS])), Ok(()));
         event(f);
         assert_eq!(f.by(&ada, add("second", &[])), Err(denial.into()));
-        assert_eq!(f.by(&ada, EndAppAccess(TakeBack { user: "eva".into(), client: "x".into() })), Err(denial.into()));
+        assert_eq!(
+            f.by(&ada, EndAppAccess(RevokeConsent { user: "eva".into(), client: "x".into() })),
+            Err(denial.into())
+        );
         assert_eq!(f.by(&ada.actor().into(), add("second", &[])).is_err(), name_is_refused);
     };
     check(|f| f.must(leave("ada", ADMINS)), UserDenial::Role, true);

@@ -7,9 +7,9 @@ use symbolon_core::admin::import::*;
 use symbolon_core::admin::{
     AuthenticateApiToken, CreateApiToken, DeleteClient, DeleteGroup, DeleteUser, EditGroup, OnBehalfOf, SetDenial,
 };
-use symbolon_core::ask::{Actor, Context, Known, Refusal};
 use symbolon_core::config::{MAX_IMPORT_BATCH, MAX_IMPORT_SHARED_EMAIL};
 use symbolon_core::login::{ForgotPassword, LogIn};
+use symbolon_core::request::{Actor, Context, Refusal, WorkResults};
 use symbolon_core::state::{Client, DenialReason, TokenRole, View};
 use symbolon_core::testkit::{ADMINS, USER};
 
@@ -88,7 +88,9 @@ fn view(cluster: &Cluster) -> &View {
 
 fn plan(cluster: &Cluster, import: &Import) -> Report {
     let (state, crypto) = (view(cluster), &cluster.nodes[0].crypto);
-    import.plan(&Context { state, known: &Known::default(), now: cluster.now(0), crypto }).expect("a valid batch")
+    import
+        .plan(&Context { state, known: &WorkResults::default(), now: cluster.now(0), crypto })
+        .expect("a valid batch")
 }
 
 fn codes(report: &Report, name: &str) -> Vec<&'static str> {
@@ -397,7 +399,7 @@ fn batches_and_shared_addresses_have_limits() {
     assert_eq!(plan(&cluster, &users(MAX_IMPORT_BATCH)).users.created, MAX_IMPORT_BATCH);
     for (count, errors) in [(MAX_IMPORT_SHARED_EMAIL, 0), (MAX_IMPORT_SHARED_EMAIL + 1, 1)] {
         let Import { options, records, .. } = users(count);
-        let mut consistency = Consistency::new(&options);
+        let mut consistency = ConsistencyChecker::new(&options);
         consistency.add(&records);
         assert_eq!(consistency.finish(true).len(), errors);
     }

@@ -20,11 +20,11 @@ fn cluster(nodes: usize) -> Cluster {
 }
 
 /// Sets the password on a node, and returns whether that wrote a value.
-fn set_password(cluster: &mut Cluster, place: usize, password: Password) -> bool {
-    let before = cluster.nodes[place].view.cells.root();
+fn set_password(cluster: &mut Cluster, index: usize, password: Password) -> bool {
+    let before = cluster.nodes[index].view.cells.root();
     let edit = EditUser { name: "eva".into(), profile: json!({}), password: Some(password) };
-    cluster.ask(place, edit).expect("she exists");
-    cluster.nodes[place].view.cells.root() != before
+    cluster.ask(index, edit).expect("she exists");
+    cluster.nodes[index].view.cells.root() != before
 }
 
 fn signs_in(cluster: &mut Cluster, password: &str) -> bool {

@@ -1,12 +1,11 @@
-//! Tests of the index of who uses which app and who is signed in. It finds the same people as a full scan, and counts
-//! them.
+//! Tests that the index of app users and signed-in users finds and counts the same users as a full scan.
 
 use std::time::Duration;
 
 use symbolon_core::crdt::{Incarnation, MAX_ARRIVALS, NodeId, ReplicaId};
 use symbolon_core::state::{
-    AppIndex, AppLine, ClientAuthMethod, Consent, EntryId, ListedSession, Names, Profile, Sub, Subject, list_of,
-    listed_until,
+    AppIndex, AppLine, ClientAuthMethod, Consent, CutoffSubject, CutoffVector, EntryId, ListedSession, Profile, Sub,
+    list_entry_id, listed_until,
 };
 use symbolon_core::time::Wall;
 
@@ -14,23 +13,23 @@ use crate::oauth_fixture::*;
 
 const APPS: [&str; 4] = ["mail", "wiki", "chat", "desk"];
 
-struct People {
+struct Fixture {
     world: World,
     drawn: u64,
-    /// People by number, and the sessions that they had.
+    /// Users by number, with the sessions that they have had.
     sessions: Vec<(u64, [u8; 16])>,
 }
 
-impl People {
-    fn new() -> People {
+impl Fixture {
+    fn new() -> Fixture {
         let mut world = World::new();
         for app in APPS {
             world.register(app, client(ClientAuthMethod::None, &[]));
         }
-        People { world, drawn: 1, sessions: Vec::new() }
+        Fixture { world, drawn: 1, sessions: Vec::new() }
     }
 
-    fn draw(&mut self, below: u64) -> u64 {
+    fn random_below(&mut self, below: u64) -> u64 {
         self.drawn = self.drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.drawn >> 33) % below
     }
@@ -40,46 +39,46 @@ impl People {
         self.world.put(&name(number), &sub(number));
     }
 
-    /// Somebody signs in at an app that gets a refresh token.
+    /// Signs a user in to an app that receives a refresh token.
     fn sign_in(&mut self, number: u64, client: &str, stays_connected: bool) {
-        let sid = std::array::from_fn(|_| self.draw(256) as u8);
+        let sid = std::array::from_fn(|_| self.random_below(256) as u8);
         self.sessions.push((number, sid));
         let (now, ends) = (self.world.now, self.world.now.after(Duration::from_secs(3600)));
         let known = self.world.view.cutoffs(&Consent::subjects(&name(number), client));
         let line = AppLine { client, sid, is_device: false, stays_connected }.write(now, ends, &known);
-        self.world.view.entries.insert(listed_until(ends), list_of(sub(number)), line);
+        self.world.view.entries.insert(listed_until(ends), list_entry_id(sub(number)), line);
     }
 
-    /// Somebody signs in in a browser, for some minutes.
+    /// Opens a browser session that lasts a few minutes.
     fn open_browser(&mut self, number: u64) {
-        let sid = std::array::from_fn(|_| self.draw(256) as u8);
+        let sid = std::array::from_fn(|_| self.random_below(256) as u8);
         self.sessions.push((number, sid));
         let (since, expires) = (self.world.now, self.world.now.after(Duration::from_secs(600)));
-        let known = self.world.view.cutoffs(&[Subject::Everybody, Subject::User(&name(number))]);
+        let known = self.world.view.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::User(&name(number))]);
         let list = ListedSession { sid, since, expires, browser: 0, address: None }.write(&known);
-        self.world.view.entries.insert(listed_until(expires), list_of(sub(number)), list);
+        self.world.view.entries.insert(listed_until(expires), list_entry_id(sub(number)), list);
     }
 
-    fn cut_off(&mut self, subject: Subject<'_>) {
+    fn cut_off(&mut self, subject: CutoffSubject<'_>) {
         let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
         let (expiry, number) = (self.world.now.after(Duration::from_secs(99_999)), self.drawn);
-        self.world.view.entries.insert(expiry, subject.entry(), Names::one(writer, number).write());
+        self.world.view.entries.insert(expiry, subject.entry(), CutoffVector::one(writer, number).write());
     }
 
-    /// Something happens to somebody.
-    fn act(&mut self) {
-        let (number, app) = (self.draw(100), APPS[self.draw(3) as usize]);
-        match self.draw(14) {
+    /// Applies a random operation to a random user.
+    fn random_step(&mut self) {
+        let (number, app) = (self.random_below(100), APPS[self.random_below(3) as usize]);
+        match self.random_below(14) {
             0 | 1 => self.add(number),
             2 => {
                 let known = self.world.view.cutoffs(&Consent::subjects(&name(number), app)).to_text();
                 let consent = Consent { known, given: self.world.now, sub: Some(sub(number)), ..Consent::default() };
                 self.world.put(&Consent::id(&name(number), app), &consent);
             }
-            3 => self.cut_off(Subject::Access { user: &name(number), client: app }),
-            4 => self.cut_off(Subject::User(&name(number))),
+            3 => self.cut_off(CutoffSubject::Access { user: &name(number), client: app }),
+            4 => self.cut_off(CutoffSubject::User(&name(number))),
             5 if !self.sessions.is_empty() => {
-                let at = self.draw(self.sessions.len() as u64) as usize;
+                let at = self.random_below(self.sessions.len() as u64) as usize;
                 let (expiry, (_, sid)) = (self.world.now.after(Duration::from_secs(99_999)), self.sessions[at]);
                 self.world.view.entries.insert(expiry, EntryId::session(sid), Default::default());
             }
@@ -90,27 +89,27 @@ impl People {
     }
 
     /// The users of these apps, according to each user's own list.
-    fn using(&self, apps: &[&str]) -> Vec<String> {
+    fn users_of(&self, apps: &[&str]) -> Vec<String> {
         let uses =
             |user: &String| apps.iter().any(|app| self.world.view.access_of(user, app, self.world.now).is_some());
         (0..100).map(name).filter(uses).collect()
     }
 
     #[track_caller]
-    fn agrees(&self, index: &mut AppIndex) {
+    fn assert_matches(&self, index: &mut AppIndex) {
         let (view, now) = (&self.world.view, self.world.now);
-        index.keep_up(view, now);
+        index.update(view, now);
         for apps in [&APPS[..1], &APPS[1..2], &APPS[2..3], &APPS[3..], &APPS[..2]] {
             let (mut found, mut after) = (Vec::new(), String::new());
             loop {
-                let page = index.people_of((view, now), apps, &after, 7);
+                let page = index.users_of((view, now), apps, &after, 7);
                 let Some(last) = page.last() else { break };
                 after = last.to_string();
                 found.extend(page.iter().map(ToString::to_string));
             }
             assert_eq!(index.count(apps), found.len(), "{apps:?}");
             found.sort_unstable();
-            assert_eq!(found, self.using(apps), "{apps:?}");
+            assert_eq!(found, self.users_of(apps), "{apps:?}");
         }
         for ending in ["", "3"] {
             let (mut found, mut after) = (Vec::new(), String::new());
@@ -136,29 +135,29 @@ fn sub(number: u64) -> Sub {
 }
 
 #[test]
-fn the_index_finds_everybody_who_uses_an_app_whatever_happens() {
-    let mut people = People::new();
+fn index_matches_full_scan_after_random_operations() {
+    let mut people = Fixture::new();
     let mut index = AppIndex::of(&people.world.view, people.world.now);
-    people.agrees(&mut index);
+    people.assert_matches(&mut index);
     for _ in 0..60 {
-        (0..25).for_each(|_| people.act());
-        people.agrees(&mut index);
-        people.agrees(&mut AppIndex::of(&people.world.view, people.world.now));
+        (0..25).for_each(|_| people.random_step());
+        people.assert_matches(&mut index);
+        people.assert_matches(&mut AppIndex::of(&people.world.view, people.world.now));
     }
-    assert!(people.using(&APPS[..1]).len() > 10, "somebody uses it");
+    assert!(people.users_of(&APPS[..1]).len() > 10, "somebody uses it");
     (0..100).for_each(|number| people.open_browser(number));
-    people.agrees(&mut index);
+    people.assert_matches(&mut index);
 }
 
 #[test]
-fn whoever_signed_in_before_their_name_was_heard_is_found() {
-    let mut people = People::new();
+fn sign_in_replicated_before_its_user_is_indexed() {
+    let mut people = Fixture::new();
     let mut index = AppIndex::of(&people.world.view, people.world.now);
     people.sign_in(7, "wiki", false);
-    people.agrees(&mut index);
+    people.assert_matches(&mut index);
     assert_eq!(index.count(&["wiki"]), 0);
     people.add(7);
-    people.agrees(&mut index);
+    people.assert_matches(&mut index);
     assert_eq!(index.count(&["wiki"]), 1);
     let at = people.world.now.seconds();
     assert_eq!(index.latest(&["wiki"]), Some(Wall::from_seconds(at)));
@@ -167,8 +166,8 @@ fn whoever_signed_in_before_their_name_was_heard_is_found() {
 }
 
 #[test]
-fn more_news_than_are_remembered_hide_nobody() {
-    let mut people = People::new();
+fn index_stays_complete_when_arrival_log_overflows() {
+    let mut people = Fixture::new();
     people.add(7);
     let mut index = AppIndex::of(&people.world.view, people.world.now);
     people.sign_in(7, "wiki", false);
@@ -176,6 +175,6 @@ fn more_news_than_are_remembered_hide_nobody() {
     for number in 0..=MAX_ARRIVALS as u128 {
         people.world.view.entries.insert(expiry, EntryId::token(number.to_be_bytes()), Default::default());
     }
-    people.agrees(&mut index);
+    people.assert_matches(&mut index);
     assert_eq!(index.count(&["wiki"]), 1);
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::*;
 use symbolon_core::apps::{AppIdentity, has_field};
-use symbolon_core::ask::{Outcome, Question, Refusal};
 use symbolon_core::config::{Config, Registration, Without};
-use symbolon_core::oauth::{Authorization, Form, OAuthError, Presentation, PushRequest};
+use symbolon_core::oauth::{Authorization, ClientRequest, Form, OAuthError, PushRequest};
+use symbolon_core::request::{Outcome, Question, Refusal};
 use symbolon_core::state::{AppProtocol, Client, schema_of};
 
 use crate::common::cluster::Cluster;
@@ -35,15 +35,15 @@ fn profile(protocol: AppProtocol, more: &Json) -> Json {
     profile
 }
 
-fn create(cluster: &mut Cluster, mut profile: Json) -> Result<Created, Refusal> {
-    let given = Given::take(&mut profile)?;
-    cluster.ask(0, CreateGiven(new_client(&profile)?, given))
+fn create(cluster: &mut Cluster, mut profile: Json) -> Result<NewClientCredentials, Refusal> {
+    let given = ClientOptions::take(&mut profile)?;
+    cluster.ask(0, CreateClientWithOptions(new_client(&profile)?, given))
 }
 
 /// An app as it is stored.
 fn stored(protocol: AppProtocol) -> Client {
     let mut profile = profile(protocol, &json!({}));
-    Given::take(&mut profile).expect("an ID");
+    ClientOptions::take(&mut profile).expect("an ID");
     new_client(&profile).expect("a valid profile")
 }
 
@@ -71,11 +71,12 @@ fn every_profile_field_belongs_to_a_protocol() {
 #[test]
 fn new_app_has_no_grant_types_and_a_secret_only_if_its_protocol_uses_one() {
     let mut cluster = cluster(1);
-    cluster.define(0, "tools");
+    cluster.define_scope(0, "tools");
     for (protocol, has_secret) in
         [(AppProtocol::ForwardAuth, false), (AppProtocol::Ldap, true), (AppProtocol::Mcp, true)]
     {
-        let Created { id, secret } = create(&mut cluster, profile(protocol, &json!({}))).expect("a valid app");
+        let NewClientCredentials { id, secret } =
+            create(&mut cluster, profile(protocol, &json!({}))).expect("a valid app");
         let view = cluster.nodes[0].view.clone();
         let client = view.app_using(protocol, &id).expect("the app has this protocol");
         assert_eq!((client.grants.len(), secret.is_some()), (0, has_secret), "{id}");
@@ -190,7 +191,7 @@ fn oauth_endpoints_refuse_other_protocols_except_introspection_by_an_mcp_server(
         let introspected = error(world.introspect(header, &format!("{named}&token={token}")));
         assert_eq!(introspected, REFUSED.filter(|_| protocol != AppProtocol::Mcp), "{id}");
         let request = format!("{named}&response_type=code");
-        let pushed = PushRequest(Presentation::new(header, Form::parse(request.as_bytes()).expect("a form")));
+        let pushed = PushRequest(ClientRequest::new(header, Form::parse(request.as_bytes()).expect("a form")));
         assert_eq!(final_answer(world, &pushed).err().map(|error: OAuthError| error.error), REFUSED, "{id}");
         let authorized = flow.authorize(&request, true);
         let is_refused = match &authorized {
@@ -213,7 +214,7 @@ fn dynamic_registration_cannot_select_a_protocol() {
         let text = |name: &str| record[name].as_str().expect("a string").to_owned();
         document["client_id"] = record["client_id"].clone();
         let (id, token) = (text("client_id"), text("registration_access_token").into());
-        let replace = ManageRegistration { id: id.clone(), token, wish: Manage::Replace(document) };
+        let replace = ManageRegistration { id: id.clone(), token, wish: RegistrationAction::Replace(document) };
         let replaced = cluster.ask(0, replace).expect("its own registration");
         for record in [&record, &replaced] {
             assert!(record[protocol.selector().expect("a selector")].is_null(), "{record}");

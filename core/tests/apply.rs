@@ -3,11 +3,12 @@
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::apply::{self, Action, ApplySteps, MAX_BATCH_STEPS, MAX_OBJECTS, Object, Plan, Run};
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Change, Context, Known, Outcome, Question, Refusal};
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::JwsAlgorithm;
+use symbolon_core::request::{Actor, Change, Context, Outcome, Question, Refusal, WorkResults};
 use symbolon_core::state::{
-    Client, Exposure, Group, Member, ObjectKind, Ownership, SectionName, SectionSettings, SettingValue, Value,
+    Client, CollectionValue, Exposure, Group, ObjectKind, Ownership, SectionName, SectionSettings, SettingValue,
+    Value,
 };
 
 use crate::common::cluster::Cluster;
@@ -57,7 +58,8 @@ fn objects(files: &Json) -> Vec<Object> {
 }
 
 fn try_plan(world: &World, run: &Run, objects: &[Object]) -> Result<Plan, Refusal> {
-    let on = Context { state: &world.view, known: &Known::default(), now: world.reading(), crypto: &world.crypto };
+    let on =
+        Context { state: &world.view, known: &WorkResults::default(), now: world.reading(), crypto: &world.crypto };
     apply::plan(&on, run, objects)
 }
 
@@ -558,8 +560,9 @@ fn withheld_role_is_noted_until_the_credentials_are_accepted() {
     for _ in 0..2 {
         assert_eq!(apply(&mut world, &files, ""), ["role_withheld"]);
     }
-    let on = Context { state: &world.view, known: &Known::default(), now: world.reading(), crypto: &world.crypto };
-    let Outcome::Done { answer: Ok(to_reset), .. } = EndEverything.decide(&on) else { panic!("it cannot fail") };
+    let on =
+        Context { state: &world.view, known: &WorkResults::default(), now: world.reading(), crypto: &world.crypto };
+    let Outcome::Done { answer: Ok(to_reset), .. } = RevokeEverything.decide(&on) else { panic!("it cannot fail") };
     assert!(to_reset.contains(&"bob".to_owned()), "a compromise also affects a withheld role");
     make(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
     assert!(apply(&mut world, &files, "").is_empty());
@@ -629,7 +632,7 @@ fn suspended_provider_is_skipped() {
     cluster.split(0, 1, false);
     cluster.run_ms(60_000);
     let node = &cluster.nodes[0];
-    let on = Context { state: &node.view, known: &Known::default(), now: cluster.now(0), crypto: &node.crypto };
+    let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
     let files = objects(&json!({ "settings/upstream.work": { "title": "New" } }));
     let step = &apply::plan(&on, &run("adopt"), &files).unwrap().steps[0].1;
     assert_eq!((step.action, step.notes[0].0), (Action::None, "suspended"));

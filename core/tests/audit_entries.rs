@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{AddUser, DeleteGroup, DeleteUser, EndSession, RenameUser};
-use symbolon_core::ask::{Change, Question};
 use symbolon_core::replica::Table;
+use symbolon_core::request::{Change, Question};
 use symbolon_core::state::*;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry, REDACTED};
@@ -24,7 +24,7 @@ fn entries_of<Q: Question>(cluster: &mut Cluster, question: Q) -> Vec<AuditEntry
     rows.map(|(_, row)| serde_json::from_slice(row).expect("an audit entry")).collect()
 }
 
-fn put<T: Member>(id: &str, value: &T) -> Change {
+fn put<T: CollectionValue>(id: &str, value: &T) -> Change {
     Change::Put(CellId::of::<T>(id), Value::from_bytes(&minicbor::to_vec(value).expect("CBOR")))
 }
 
@@ -127,7 +127,7 @@ fn secret_values() -> Vec<Change> {
 fn secrets_hashes_and_images_are_redacted() {
     let (mut cluster, values) = (with_eva(), secret_values());
     let cells = Vec::from_iter(values.iter().filter_map(Change::cell).cloned());
-    for kind in TABLE.iter().filter(|kind| kind.is_secret) {
+    for kind in COLLECTIONS.iter().filter(|kind| kind.is_secret) {
         assert!(cells.iter().any(|cell| cell.collection == kind.collection), "add a sample of {kind:?}");
     }
     for changes in [values, cells.into_iter().map(Change::Remove).collect()] {
@@ -144,7 +144,7 @@ fn secrets_hashes_and_images_are_redacted() {
 fn no_collection_records_a_field_that_is_not_declared_public() {
     let mut cluster = with_eva();
     let value = minicbor::to_vec(std::collections::BTreeMap::from([(200, SECRET)])).unwrap();
-    for collection in TABLE.iter().map(|kind| kind.collection).chain([Collection(250)]) {
+    for collection in COLLECTIONS.iter().map(|kind| kind.collection).chain([Collection(250)]) {
         let change = Change::Put(CellId::new(collection, "eva"), Value::from_bytes(&value));
         let entry = entries_of(&mut cluster, Write(vec![change])).remove(0);
         assert!(entry.entry_id.is_some() && !json!(entry).to_string().contains(SECRET), "{entry:?}");

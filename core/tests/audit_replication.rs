@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use symbolon_core::ask::{Holders, WriteConcern};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::gossip::audit_repair::advance_expiry_clock;
 use symbolon_core::replica::Table;
+use symbolon_core::request::{RequiredAcks, WriteConcern};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::{AuditKey, stored_form};
 
-use crate::common::cluster::{Cluster, Weather, scope};
+use crate::common::cluster::{Cluster, FaultProfile, scope};
 
 fn entries(cluster: &Cluster, node: usize) -> BTreeSet<AuditKey> {
     let rows = cluster.nodes[node].disk.iter().filter(|((table, _), _)| *table == Table::Audit);
@@ -22,10 +22,10 @@ fn entries(cluster: &Cluster, node: usize) -> BTreeSet<AuditKey> {
 fn write_concern_waits_for_a_backlog_of_entries() {
     let mut cluster = Cluster::of(2);
     cluster.split(0, 1, true);
-    (0..200).for_each(|number| cluster.define(0, &format!("scope{number}")));
+    (0..200).for_each(|number| cluster.define_scope(0, &format!("scope{number}")));
     cluster.split(0, 1, false);
-    cluster.weather = Some(Weather::new(1, 0, 100, 20));
-    let concern = WriteConcern { holders: Holders::All, within: Duration::from_secs(60) };
+    cluster.weather = Some(FaultProfile::new(1, 0, 100, 20));
+    let concern = WriteConcern { holders: RequiredAcks::All, within: Duration::from_secs(60) };
     let call = cluster.begin(0, scope("last"), Some(concern));
     while !cluster.answers.contains_key(&call) {
         cluster.run_ms(1);
@@ -37,12 +37,12 @@ fn write_concern_waits_for_a_backlog_of_entries() {
 #[test]
 fn entries_arrive_after_restarts_and_lost_messages() {
     let mut cluster = Cluster::of(2);
-    cluster.weather = Some(Weather::new(2, 200, 100, 20));
+    cluster.weather = Some(FaultProfile::new(2, 200, 100, 20));
     for round in 0..6 {
         cluster.reboot(round % 2);
         cluster.run_ms(60_000);
         let before = entries(&cluster, 1).len();
-        cluster.define(0, &format!("scope{round}"));
+        cluster.define_scope(0, &format!("scope{round}"));
         cluster.run_ms(120_000);
         assert_eq!(entries(&cluster, 1).len(), before + 1);
     }

@@ -1,36 +1,36 @@
 //! Runs thousands of random histories of small clusters against an oracle. The same histories run again with one rule
 //! left out, which the oracle must notice.
 
-use crate::crdt_common::campaign::{Mistake, Shape, run};
+use crate::crdt_common::campaign::{HistorySize, InjectedBug, run};
 
 const SEEDS: u64 = 3000;
 
 #[test]
 fn every_history_converges_on_what_survived() {
     for seed in 0..SEEDS {
-        let wrong = run(Shape::of(seed), None);
-        assert!(wrong.is_none(), "{:?}: {wrong:?}", Shape::of(seed));
+        let wrong = run(HistorySize::of(seed), None);
+        assert!(wrong.is_none(), "{:?}: {wrong:?}", HistorySize::of(seed));
     }
 }
 
 /// The first seed at which the oracle notices the mistake.
-fn caught(mistake: Mistake) -> Option<u64> {
-    (0..SEEDS).find(|&seed| run(Shape::of(seed), Some(mistake)).is_some())
+fn caught(mistake: InjectedBug) -> Option<u64> {
+    (0..SEEDS).find(|&seed| run(HistorySize::of(seed), Some(mistake)).is_some())
 }
 
 #[test]
 fn a_harness_that_leaves_out_a_rule_is_caught() {
     let mistakes = [
-        Mistake::NoFullSync,
-        Mistake::VectorCommitsEarly,
-        Mistake::ShallowContext,
-        Mistake::IncarnationKept,
-        Mistake::MovingView,
-        Mistake::LateVector,
+        InjectedBug::NoFullSync,
+        InjectedBug::VectorCommitsEarly,
+        InjectedBug::ShallowContext,
+        InjectedBug::IncarnationKept,
+        InjectedBug::MovingView,
+        InjectedBug::LateVector,
     ];
     for mistake in mistakes {
         let seed = caught(mistake);
         assert!(seed.is_some(), "{mistake:?} went unnoticed in {SEEDS} histories");
-        println!("{mistake:?}: seed {seed:?}, {:?}", seed.map(|seed| run(Shape::of(seed), Some(mistake))));
+        println!("{mistake:?}: seed {seed:?}, {:?}", seed.map(|seed| run(HistorySize::of(seed), Some(mistake))));
     }
 }

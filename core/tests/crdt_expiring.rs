@@ -6,7 +6,7 @@ use symbolon_core::crdt::{
 };
 use symbolon_core::time::Wall;
 
-use crate::crdt_common::Dice;
+use crate::crdt_common::TestRng;
 
 type Set = ExpiringMap<Item>;
 
@@ -45,18 +45,18 @@ impl Fingerprint for Level {
     }
 }
 
-type Held = (Wall, Item, Level);
+type StoredItem = (Wall, Item, Level);
 
 fn all(_: u8) -> bool {
     true
 }
 
-fn items(set: &Set) -> Vec<Held> {
+fn items(set: &Set) -> Vec<StoredItem> {
     set.iter().map(|(expiry, item, level)| (expiry, *item, *level)).collect()
 }
 
 /// Merges entries; whether any of them changed anything.
-fn merge(set: &mut Set, items: Vec<Held>) -> bool {
+fn merge(set: &mut Set, items: Vec<StoredItem>) -> bool {
     items.into_iter().fold(false, |changed, (expiry, item, level)| set.insert(expiry, item, level) | changed)
 }
 
@@ -66,20 +66,20 @@ fn union(a: &Set, b: &Set) -> Set {
     both
 }
 
-fn drawn(dice: &mut Dice) -> Set {
+fn random_set(rng: &mut TestRng) -> Set {
     let mut set = Set::new(Wall(0));
     for _ in 0..20 {
-        let expiry = Wall(1 + dice.below(5 * EPOCH_MS as usize) as u64);
-        set.insert(expiry, Item(dice.below(12) as u64), Level(dice.below(4) as u8));
+        let expiry = Wall(1 + rng.below(5 * EPOCH_MS as usize) as u64);
+        set.insert(expiry, Item(rng.below(12) as u64), Level(rng.below(4) as u8));
     }
     set
 }
 
 #[test]
-fn union_commutes_associates_and_adds_nothing_twice() {
-    let mut dice = Dice::new(7);
+fn union_is_commutative_associative_and_idempotent() {
+    let mut rng = TestRng::new(7);
     for _ in 0..200 {
-        let (a, b, c) = (drawn(&mut dice), drawn(&mut dice), drawn(&mut dice));
+        let (a, b, c) = (random_set(&mut rng), random_set(&mut rng), random_set(&mut rng));
         assert_eq!(items(&union(&a, &b)), items(&union(&b, &a)));
         assert_eq!(items(&union(&union(&a, &b), &c)), items(&union(&a, &union(&b, &c))));
         let mut both = union(&a, &b);
@@ -90,7 +90,7 @@ fn union_commutes_associates_and_adds_nothing_twice() {
 }
 
 #[test]
-fn the_later_expiry_and_the_joined_value_count() {
+fn merge_keeps_later_expiry_and_joined_value() {
     let mut set = Set::new(Wall(0));
     assert!(set.insert(Wall(50), Item(1), Level(1)));
     assert!(!set.insert(Wall(40), Item(1), Level(1)));
@@ -131,17 +131,17 @@ fn kinds_that_one_side_does_not_know_are_not_compared() {
 }
 
 #[test]
-fn an_inserted_item_is_held_until_it_expires_whatever_the_clocks_do() {
-    let mut dice = Dice::new(3);
+fn item_is_kept_until_expiry_despite_clock_changes() {
+    let mut rng = TestRng::new(3);
     for _ in 0..200 {
         let mut sets = [Set::new(Wall(0)), Set::new(Wall(0))];
         let mut told: Vec<(usize, Wall, Item)> = Vec::new();
         for _ in 0..60 {
-            let who = dice.below(2);
-            let now = Wall(dice.below(300) as u64);
-            match dice.below(4) {
+            let who = rng.below(2);
+            let now = Wall(rng.below(300) as u64);
+            match rng.below(4) {
                 0 | 1 => {
-                    let (expiry, item) = (Wall(1 + dice.below(300) as u64), Item(dice.below(8) as u64));
+                    let (expiry, item) = (Wall(1 + rng.below(300) as u64), Item(rng.below(8) as u64));
                     sets[who].insert(expiry, item, Level(0));
                     told.push((who, expiry, item));
                 }
@@ -190,10 +190,10 @@ fn arrivals_are_followed_in_bounded_steps() {
 
 #[test]
 fn comparing_epochs_finds_items_that_the_fast_path_lost() {
-    let mut dice = Dice::new(11);
+    let mut rng = TestRng::new(11);
     for _ in 0..100 {
-        let (mut a, mut b) = (drawn(&mut dice), drawn(&mut dice));
-        a.purge(Wall(dice.below(2 * EPOCH_MS as usize) as u64));
+        let (mut a, mut b) = (random_set(&mut rng), random_set(&mut rng));
+        a.purge(Wall(rng.below(2 * EPOCH_MS as usize) as u64));
         let mark = a.mark().max(b.mark());
         // The second pass covers items that moved to a later epoch in the first one.
         for _ in 0..2 {
@@ -211,6 +211,6 @@ fn comparing_epochs_finds_items_that_the_fast_path_lost() {
     }
 }
 
-fn span_of(set: &Set, span: Span) -> Vec<Held> {
+fn span_of(set: &Set, span: Span) -> Vec<StoredItem> {
     set.epoch_items(span).map(|(expiry, item, level)| (expiry, *item, *level)).collect()
 }

@@ -6,17 +6,17 @@ use std::collections::{BTreeSet, VecDeque};
 
 use symbolon_core::crdt::{Delta, Dot, Hlc, VersionVector};
 
-use crate::crdt_common::{Key, Live, Store, Value, hlc, live, replica, sync, whole};
+use crate::crdt_common::{Key, Live, Store, Value, full_delta, hlc, live, replica, sync};
 
 /// A few stores, and at most one delta in transfer.
 #[derive(Clone)]
-struct Scope {
+struct Model {
     stores: Vec<Store>,
     flying: Option<(usize, Delta<Key, Value>)>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Act {
+enum Action {
     Write(usize, Key),
     Remove(usize, Key),
     Send(usize, usize),
@@ -26,47 +26,47 @@ enum Act {
 }
 
 /// Identifies a state: every cell with its ops, the version vectors, the GC floors, and the delta in transfer.
-type Shape = (Vec<(Vec<(Key, Vec<(Dot, bool)>)>, Vec<u64>, Vec<u64>)>, Option<(usize, Vec<u64>, Vec<Key>, bool)>);
+type StateKey = (Vec<(Vec<(Key, Vec<(Dot, bool)>)>, Vec<u64>, Vec<u64>)>, Option<(usize, Vec<u64>, Vec<Key>, bool)>);
 
-impl Scope {
-    fn new(nodes: usize) -> Scope {
-        Scope { stores: vec![Store::new(); nodes], flying: None }
+impl Model {
+    fn new(nodes: usize) -> Model {
+        Model { stores: vec![Store::new(); nodes], flying: None }
     }
 
-    fn acts(&self, keys: u8) -> Vec<Act> {
+    fn actions(&self, keys: u8) -> Vec<Action> {
         let nodes = 0..self.stores.len();
-        let mut acts = vec![Act::Land];
+        let mut acts = vec![Action::Land];
         for node in nodes.clone() {
-            acts.push(Act::Forget(node));
-            acts.extend((0..keys).flat_map(|key| [Act::Write(node, Key(key)), Act::Remove(node, Key(key))]));
+            acts.push(Action::Forget(node));
+            acts.extend((0..keys).flat_map(|key| [Action::Write(node, Key(key)), Action::Remove(node, Key(key))]));
             let others = nodes.clone().filter(|other| *other != node);
-            acts.extend(others.flat_map(|other| [Act::Send(node, other), Act::Hold(node, other)]));
+            acts.extend(others.flat_map(|other| [Action::Send(node, other), Action::Hold(node, other)]));
         }
         acts
     }
 
-    fn play(&mut self, act: Act, at: u64) {
+    fn apply(&mut self, act: Action, at: u64) {
         match act {
-            Act::Write(who, key) => {
+            Action::Write(who, key) => {
                 self.stores[who].write(replica(who as u8, 1), key, Value(at), hlc(at));
             }
-            Act::Remove(who, key) => {
+            Action::Remove(who, key) => {
                 self.stores[who].remove(replica(who as u8, 1), &key, hlc(at));
             }
-            Act::Send(from, to) => {
+            Action::Send(from, to) => {
                 let delta = self.stores[from].cut(self.stores[to].vector()).delta();
                 self.merge(to, delta);
             }
-            Act::Hold(from, to) => {
+            Action::Hold(from, to) => {
                 let delta = self.stores[from].cut(self.stores[to].vector()).delta();
                 self.flying = Some((to, delta));
             }
-            Act::Land => {
+            Action::Land => {
                 if let Some((to, delta)) = self.flying.take() {
                     self.merge(to, delta);
                 }
             }
-            Act::Forget(who) => {
+            Action::Forget(who) => {
                 self.stores[who].drop_before_horizon(Hlc(u64::MAX));
             }
         }
@@ -84,7 +84,7 @@ impl Scope {
         assert!(returned.is_empty(), "removed values came back: {returned:?}");
     }
 
-    fn shape(&self) -> Shape {
+    fn state_key(&self) -> StateKey {
         let marks = |vector: &VersionVector| {
             (0..self.stores.len()).map(|node| vector.get(replica(node as u8, 1))).collect::<Vec<_>>()
         };
@@ -117,7 +117,7 @@ fn assert_same(a: &Store, b: &Store, law: &str) {
     assert_eq!(a.root(), b.root(), "{law}");
 }
 
-fn check_laws(scope: &Scope) {
+fn check_laws(scope: &Model) {
     for a in &scope.stores {
         a.assert_sound();
         for b in &scope.stores {
@@ -129,7 +129,7 @@ fn check_laws(scope: &Scope) {
             assert!(again.put.is_empty() && !again.advanced, "merge is idempotent");
 
             let mut full = a.clone();
-            full.merge(whole(b)).expect("an honest delta");
+            full.merge(full_delta(b)).expect("an honest delta");
             assert_same(&ab, &full, "a delta has the effect of the whole state");
         }
     }
@@ -140,17 +140,17 @@ fn check_laws(scope: &Scope) {
 
 /// Visits every state that `nodes` replicas can reach with `keys` keys in `depth` acts, and returns their number.
 fn explore(nodes: usize, keys: u8, depth: usize) -> usize {
-    let mut seen = BTreeSet::from([Scope::new(nodes).shape()]);
-    let mut frontier = VecDeque::from([(Scope::new(nodes), 0)]);
+    let mut seen = BTreeSet::from([Model::new(nodes).state_key()]);
+    let mut frontier = VecDeque::from([(Model::new(nodes), 0)]);
     while let Some((scope, at)) = frontier.pop_front() {
         check_laws(&scope);
         if at == depth {
             continue;
         }
-        for act in scope.acts(keys) {
+        for act in scope.actions(keys) {
             let mut next = scope.clone();
-            next.play(act, at as u64 + 1);
-            if seen.insert(next.shape()) {
+            next.apply(act, at as u64 + 1);
+            if seen.insert(next.state_key()) {
                 frontier.push_back((next, at + 1));
             }
         }
@@ -160,16 +160,16 @@ fn explore(nodes: usize, keys: u8, depth: usize) -> usize {
 }
 
 #[test]
-fn two_replicas_and_one_key() {
+fn merge_laws_hold_for_two_replicas_and_one_key() {
     assert!(explore(2, 1, 7) > 5000);
 }
 
 #[test]
-fn two_replicas_and_two_keys() {
+fn merge_laws_hold_for_two_replicas_and_two_keys() {
     assert!(explore(2, 2, 5) > 5000);
 }
 
 #[test]
-fn three_replicas_and_one_key() {
+fn merge_laws_hold_for_three_replicas_and_one_key() {
     assert!(explore(3, 1, 5) > 5000);
 }

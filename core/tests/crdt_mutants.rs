@@ -3,24 +3,24 @@
 
 use symbolon_core::mutants::Mutant;
 
-use crate::crdt_common::campaign::{Mistake, Shape, run};
+use crate::crdt_common::campaign::{HistorySize, InjectedBug, run};
 
 const SEEDS: u64 = 3000;
 
 #[test]
-fn a_store_that_leaves_out_a_rule_is_caught() {
+fn oracle_detects_every_store_mutant() {
     let mistakes = [
-        Mistake::Planted(Mutant::SeenMayComeBack),
-        Mistake::Planted(Mutant::SenderVectorIgnored),
-        Mistake::Planted(Mutant::FullSyncDeletesByAbsence),
-        Mistake::Planted(Mutant::OrderOfArrival),
-        Mistake::Planted(Mutant::LastWriterWins),
-        Mistake::Planted(Mutant::DigestKeepsTheDead),
-        Mistake::PartsAsTheyCome,
+        InjectedBug::Planted(Mutant::SeenMayComeBack),
+        InjectedBug::Planted(Mutant::SenderVectorIgnored),
+        InjectedBug::Planted(Mutant::FullSyncDeletesByAbsence),
+        InjectedBug::Planted(Mutant::OrderOfArrival),
+        InjectedBug::Planted(Mutant::LastWriterWins),
+        InjectedBug::Planted(Mutant::DigestKeepsTheDead),
+        InjectedBug::PartsAsTheyCome,
     ];
     for mistake in mistakes {
-        let seed = (0..SEEDS).find(|&seed| run(Shape::of(seed), Some(mistake)).is_some());
+        let seed = (0..SEEDS).find(|&seed| run(HistorySize::of(seed), Some(mistake)).is_some());
         assert!(seed.is_some(), "{mistake:?} went unnoticed in {SEEDS} histories");
-        println!("{mistake:?}: seed {seed:?}, {:?}", seed.map(|seed| run(Shape::of(seed), Some(mistake))));
+        println!("{mistake:?}: seed {seed:?}, {:?}", seed.map(|seed| run(HistorySize::of(seed), Some(mistake))));
     }
 }

@@ -2,12 +2,12 @@
 //! deltas, and deltas that must be refused.
 
 use symbolon_core::crdt::{
-    Cell, Delta, DeltaFault, Hlc, HybridClock, Loading, MAX_SEQ, MAX_SIBLINGS, NodeId, Op, VersionVector, earliest,
-    latest,
+    Cell, Delta, DeltaFault, Hlc, HybridClock, MAX_SEQ, MAX_SIBLINGS, NodeId, Op, StoreLoader, VersionVector,
+    earliest, latest,
 };
 use symbolon_core::time::Wall;
 
-use crate::crdt_common::{Dice, Key, Store, Value, hlc, live, replica, sync, whole};
+use crate::crdt_common::{Key, Store, TestRng, Value, full_delta, hlc, live, replica, sync};
 
 const ADA: Key = Key(1);
 const BOB: Key = Key(2);
@@ -23,7 +23,7 @@ fn fill(store: &mut Store, keys: u8, value: u64) {
 }
 
 #[test]
-fn a_deny_and_a_concurrent_edit_are_both_kept_until_somebody_saw_both() {
+fn concurrent_denial_and_edit_are_kept_until_overwritten() {
     let (mut a, mut b) = (Store::new(), Store::new());
     a.write(replica(0, 1), ADA, Value(1), hlc(1));
     sync(&a, &mut b);
@@ -89,7 +89,7 @@ fn a_member_that_was_away_beyond_the_horizon_resurrects_nothing() {
 }
 
 #[test]
-fn a_remove_of_nothing_takes_no_dot() {
+fn removing_an_absent_key_consumes_no_dot() {
     let mut a = Store::new();
     assert_eq!(a.remove(replica(0, 1), &ADA, hlc(1)), None);
     a.write(replica(0, 1), ADA, Value(1), hlc(1));
@@ -155,7 +155,7 @@ fn cell(node: u8, seq: u64) -> Cell<Value> {
 }
 
 #[test]
-fn a_delta_that_no_honest_peer_would_send_is_refused_whole() {
+fn invalid_delta_is_rejected_atomically() {
     use DeltaFault::*;
     assert_eq!(Cell::<Value>::from_ops(vec![]), Err(EmptyContext));
     assert_eq!(Cell::from_ops(vec![op(1, 0, None)]), Err(SequenceOutOfRange));
@@ -190,7 +190,7 @@ fn a_delta_that_no_honest_peer_would_send_is_refused_whole() {
 }
 
 #[test]
-fn a_dot_that_a_liar_used_for_two_keys_hides_neither() {
+fn dot_reused_for_two_keys_hides_neither() {
     let mut store = Store::new();
     store.write(replica(2, 1), ADA, Value(1), hlc(1));
     store.write(replica(2, 1), BOB, Value(1), hlc(1));
@@ -211,11 +211,11 @@ fn a_store_is_rebuilt_from_its_rows() {
     a.drop_before_horizon(Hlc(u64::MAX));
     a.write(replica(0, 2), ADA, Value(7), hlc(8));
     a.remove(replica(0, 2), &BOB, hlc(9));
-    let rows = whole(&a);
-    let loading = || rows.cells.iter().cloned().collect::<Loading<_, _>>();
+    let rows = full_delta(&a);
+    let loading = || rows.cells.iter().cloned().collect::<StoreLoader<_, _>>();
     let b = loading().finish(rows.vector.clone(), rows.floor.clone()).expect("our own rows");
     b.assert_sound();
-    assert_eq!(whole(&b), whole(&a));
+    assert_eq!(full_delta(&b), full_delta(&a));
     assert_eq!(b.root(), a.root());
     let torn = loading().finish(VersionVector::new(), VersionVector::new());
     assert_eq!(torn.err(), Some(DeltaFault::ContextBeyondVector));
@@ -223,7 +223,7 @@ fn a_store_is_rebuilt_from_its_rows() {
 
 #[test]
 fn digests_are_equal_exactly_if_the_live_states_are() {
-    let mut dice = Dice::new(1);
+    let mut dice = TestRng::new(1);
     let mut states: Vec<Store> = vec![Store::new(); 3];
     let mut shown: Vec<Store> = Vec::new();
     for at in 0..300 {
@@ -270,7 +270,7 @@ fn the_hybrid_clock_only_moves_forward() {
 }
 
 #[test]
-fn a_node_id_is_read_as_it_is_shown() {
+fn node_id_round_trips_through_text() {
     let id = NodeId([0xab; 16]);
     assert_eq!(id.to_string(), "ab".repeat(16));
     assert_eq!(id.to_string().parse(), Ok(id));
@@ -281,7 +281,7 @@ fn a_node_id_is_read_as_it_is_shown() {
 }
 
 #[test]
-fn values_of_closed_incarnations_stay_until_somebody_replaces_them() {
+fn values_of_closed_incarnations_remain_until_overwritten() {
     let (mut a, mut b) = (Store::new(), Store::new());
     for life in 1..=3 {
         a.write(replica(0, life), Key(life as u8), Value(life), hlc(life));

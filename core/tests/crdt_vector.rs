@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use symbolon_core::crdt::{MAX_SEQ, ReplicaId, VersionVector};
 
-use crate::crdt_common::{Dice, replica};
+use crate::crdt_common::{TestRng, replica};
 
 /// The naive model: the sequence number of each author, where an absent author counts as 0.
 type Marks = BTreeMap<ReplicaId, u64>;
@@ -15,9 +15,9 @@ fn marks(vector: &VersionVector) -> Marks {
 
 /// Random entries in no order, with repeated authors and zeros. They use only a few authors, so that most vectors
 /// overlap.
-fn entries(dice: &mut Dice) -> Vec<(ReplicaId, u64)> {
-    let count = dice.below(9);
-    (0..count).map(|_| (replica(dice.below(5) as u8, 1 + dice.below(2) as u64), dice.below(6) as u64)).collect()
+fn entries(rng: &mut TestRng) -> Vec<(ReplicaId, u64)> {
+    let count = rng.below(9);
+    (0..count).map(|_| (replica(rng.below(5) as u8, 1 + rng.below(2) as u64), rng.below(6) as u64)).collect()
 }
 
 fn greatest(marks: &mut Marks, entries: &[(ReplicaId, u64)]) {
@@ -32,7 +32,7 @@ fn mark(marks: &Marks, author: &ReplicaId) -> u64 {
 }
 
 #[test]
-fn a_vector_joins_covers_and_tells_its_changes() {
+fn vector_supports_join_covers_and_changes_since() {
     let (a, b) = (replica(1, 1), replica(2, 1));
     let mut vector: VersionVector = [(a, 2), (b, 5), (a, 1)].into_iter().collect();
     assert_eq!((vector.get(a), vector.len()), (2, 2));
@@ -49,10 +49,10 @@ fn a_vector_joins_covers_and_tells_its_changes() {
 
 #[test]
 fn a_vector_behaves_like_a_map_of_sequence_numbers() {
-    let mut dice = Dice::new(11);
+    let mut rng = TestRng::new(11);
     let (mut covered, mut apart) = (0, 0);
     for _ in 0..20_000 {
-        let (ours, theirs) = (entries(&mut dice), entries(&mut dice));
+        let (ours, theirs) = (entries(&mut rng), entries(&mut rng));
         let (mut one, mut other) = (Marks::new(), Marks::new());
         greatest(&mut one, &ours);
         greatest(&mut other, &theirs);
@@ -89,7 +89,7 @@ fn a_vector_behaves_like_a_map_of_sequence_numbers() {
 
 /// The sequence number that these entries give a replica, by a full scan. A closed incarnation closes all earlier ones
 /// of its node.
-fn seen(entries: &[(ReplicaId, u64)], replica: ReplicaId) -> u64 {
+fn expected_seq(entries: &[(ReplicaId, u64)], replica: ReplicaId) -> u64 {
     let closes =
         |(other, seq): &&(ReplicaId, u64)| *seq == MAX_SEQ && other.node == replica.node && *other >= replica;
     let own = entries.iter().filter(|(other, _)| *other == replica).map(|(_, seq)| *seq).max();
@@ -99,20 +99,20 @@ fn seen(entries: &[(ReplicaId, u64)], replica: ReplicaId) -> u64 {
 #[test]
 fn a_closed_incarnation_stands_for_all_earlier_ones() {
     let all: Vec<ReplicaId> = (0..3).flat_map(|node| (1..=5).map(move |life| replica(node, life))).collect();
-    let mut dice = Dice::new(12);
+    let mut rng = TestRng::new(12);
     let mut entries = || {
-        let entry = |dice: &mut Dice| {
-            let seq = if dice.below(5) == 0 { MAX_SEQ } else { 1 + dice.below(4) as u64 };
-            (all[dice.below(all.len())], seq)
+        let entry = |rng: &mut TestRng| {
+            let seq = if rng.below(5) == 0 { MAX_SEQ } else { 1 + rng.below(4) as u64 };
+            (all[rng.below(all.len())], seq)
         };
-        (0..dice.below(8)).map(|_| entry(&mut dice)).collect::<Vec<_>>()
+        (0..rng.below(8)).map(|_| entry(&mut rng)).collect::<Vec<_>>()
     };
     for _ in 0..20_000 {
         let (ours, theirs) = (entries(), entries());
         let left: VersionVector = ours.iter().copied().collect();
         let right: VersionVector = theirs.iter().copied().collect();
         let says = |vector: &VersionVector| all.iter().map(|replica| vector.get(*replica)).collect::<Vec<_>>();
-        let naive = |entries: &[_]| all.iter().map(|replica| seen(entries, *replica)).collect::<Vec<_>>();
+        let naive = |entries: &[_]| all.iter().map(|replica| expected_seq(entries, *replica)).collect::<Vec<_>>();
         assert_eq!(says(&left), naive(&ours), "{ours:?}");
         let covers = naive(&ours).iter().zip(naive(&theirs)).all(|(ours, theirs)| *ours >= theirs);
         assert_eq!(left.covers(&right), covers, "{ours:?} {theirs:?}");

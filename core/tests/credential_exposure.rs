@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Context, Known, UserDenial};
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
+use symbolon_core::request::{Actor, Context, UserDenial, WorkResults};
 use symbolon_core::state::{Exposure, ObjectKind, SectionName, SettingValue, TokenGrant, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
@@ -27,9 +27,9 @@ fn cluster() -> Cluster {
         groups: vec![("it".into(), ADMINS.into())],
         ..Upstream::default()
     };
-    for place in 0..2 {
-        let config = Config { upstreams: vec![provider.clone()], ..Config::clone(&cluster.nodes[place].config) };
-        cluster.reconfigure(place, config);
+    for index in 0..2 {
+        let config = Config { upstreams: vec![provider.clone()], ..Config::clone(&cluster.nodes[index].config) };
+        cluster.reconfigure(index, config);
     }
     cluster.run_ms(5_000);
     cluster.ask(0, EditGroup { name: "helpdesk".into(), fields: json!({}) }).expect("a new group");
@@ -40,13 +40,13 @@ fn cluster() -> Cluster {
     cluster
 }
 
-fn account(name: &str, group: &str) -> Vouched {
+fn account(name: &str, group: &str) -> ExternalIdentity {
     let claims = serde_json::from_value(json!({ "preferred_username": name, "groups": [group] })).expect("claims");
-    Vouched { upstream: "work".into(), subject: name.into(), claims, authenticated: None }
+    ExternalIdentity { upstream: "work".into(), subject: name.into(), claims, authenticated: None }
 }
 
-fn at_provider(cluster: &mut Cluster, place: usize, name: &str, group: &str) -> LoggedIn {
-    cluster.ask(place, LogInFromUpstream(account(name, group))).expect("a sign-in").signed_in().expect("one factor")
+fn at_provider(cluster: &mut Cluster, index: usize, name: &str, group: &str) -> IssuedSession {
+    cluster.ask(index, LogInFromUpstream(account(name, group))).expect("a sign-in").signed_in().expect("one factor")
 }
 
 fn hal() -> Actor {
@@ -67,7 +67,7 @@ fn token(cluster: &mut Cluster, grants: &[TokenGrant]) -> Actor {
 }
 
 /// Sets eva's password with a link, which is shown to its creator unless it is mailed.
-fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> LoggedIn {
+fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> IssuedSession {
     let like = MakeLink { user: "eva".into(), purpose: LinkPurpose::Reset, maker };
     let link = match mailed_to {
         Some(address) => cluster.ask(0, MakeMailedLink { like, address: address.into() }),
@@ -76,11 +76,11 @@ fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> Logged
     use_link(cluster, 0, &link.expect("permitted").expect("a link"))
 }
 
-fn use_link(cluster: &mut Cluster, place: usize, link: &Link) -> LoggedIn {
+fn use_link(cluster: &mut Cluster, index: usize, link: &Link) -> IssuedSession {
     let link = link.address.rsplit('/').next().expect("a value").to_owned();
     let form = UseLink { link: link.into(), user: "eva".into(), session: None, password: PASSWORD.to_owned().into() };
-    let session = cluster.ask(place, form).expect("a valid link");
-    cluster.ask(place, ContinueSession { session }).expect("a session")
+    let session = cluster.ask(index, form).expect("a valid link");
+    cluster.ask(index, ContinueSession { session }).expect("a session")
 }
 
 fn promote_by_apply(cluster: &mut Cluster) {
@@ -88,7 +88,7 @@ fn promote_by_apply(cluster: &mut Cluster) {
     let run = Run { configuration, actor, adopt: true, delete: false, overwrite: false, same_users: false };
     let object = Object::new(ObjectKind::User, "eva", json!({ "groups": [ADMINS] }).as_object().cloned());
     let node = &cluster.nodes[0];
-    let on = Context { state: &node.view, known: &Known::default(), now: cluster.now(0), crypto: &node.crypto };
+    let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
     let plan = apply::plan(&on, &run, std::slice::from_ref(&object)).expect("a plan");
     let steps = vec![(object, plan.steps[0].1.digest.clone())];
     cluster.ask(0, ApplySteps { run, steps }).expect("it is applied");
@@ -148,7 +148,7 @@ fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition(
 fn credentials_added_with_an_exposed_password_withhold_the_role_until_a_link_from_the_host() {
     let mut cluster = cluster();
     let session = reset(&mut cluster, hal(), None).session;
-    cluster.ask(0, TieUpstream { session: session.clone(), who: account("hal", "") }).expect("it is linked");
+    cluster.ask(0, LinkUpstream { session: session.clone(), who: account("hal", "") }).expect("it is linked");
     cluster.ask(0, ChangePassword { session, password: format!("{PASSWORD}s").into() }).expect("it is changed");
     at_provider(&mut cluster, 0, "eva", "it");
     assert!(!is_admin(&cluster));
@@ -166,7 +166,7 @@ fn account_linked_concurrently_with_a_reset_withholds_the_role() {
     cluster.run_ms(2_000);
     cluster.split(0, 1, true);
     cluster.run_ms(120_000);
-    cluster.ask(1, TieUpstream { session, who: account("hal", "") }).expect("it is linked");
+    cluster.ask(1, LinkUpstream { session, who: account("hal", "") }).expect("it is linked");
     reset(&mut cluster, Actor::Operator, None);
     heal(&mut cluster);
     assert!(!is_admin(&cluster));
@@ -273,12 +273,12 @@ fn acceptance_ends_with_the_membership() {
     }
 }
 
-fn set_mail(cluster: &mut Cluster, place: usize, actor: Actor, key: &str, value: &str) {
-    let based_on = cluster.nodes[place].view.section(&SectionName::Mail).map(|section| section.settings.clone());
+fn set_mail(cluster: &mut Cluster, index: usize, actor: Actor, key: &str, value: &str) {
+    let based_on = cluster.nodes[index].view.section(&SectionName::Mail).map(|section| section.settings.clone());
     let mut settings = based_on.clone().unwrap_or_default();
     settings.values.insert(key.into(), SettingValue::Text(value.into()));
     let updates = vec![SectionUpdate { section: SectionName::Mail, settings, logo: None, dark_logo: None, based_on }];
-    cluster.ask(place, OnBehalfOf(actor, SaveSettings { updates, same_users: false })).expect("it is permitted");
+    cluster.ask(index, OnBehalfOf(actor, SaveSettings { updates, same_users: false })).expect("it is permitted");
 }
 
 /// A cluster without a help desk in which eva can request links, and a token with these grants.
@@ -347,12 +347,12 @@ fn exposed_mail_survives_a_tokens_removal_and_sends_no_links_to_the_help_desk() 
 fn unlinked_account_withholds_the_role_until_a_trusted_reset_ends_its_session() {
     let mut cluster = cluster();
     let session = reset(&mut cluster, hal(), None).session;
-    cluster.ask(0, TieUpstream { session, who: account("hal", "") }).expect("it is linked");
+    cluster.ask(0, LinkUpstream { session, who: account("hal", "") }).expect("it is linked");
     reset(&mut cluster, Actor::Operator, None);
     let session = at_provider(&mut cluster, 0, "hal", "").session;
     promote_by_apply(&mut cluster);
     let account = cluster.nodes[0].view.exposure("eva").unwrap().accounts.pop_first().unwrap();
-    cluster.ask(0, UntieUpstream { session: session.clone(), account }).expect("she has a password");
+    cluster.ask(0, UnlinkUpstream { session: session.clone(), account }).expect("she has a password");
     let taken = cluster.ask(0, ContinueSession { session }).expect("a session");
     assert!(!is_admin(&cluster));
     let own = reset(&mut cluster, Actor::User(USER.into()), None);
@@ -366,18 +366,18 @@ fn exposed_session_gains_nothing_on_a_node_without_the_record() {
         let mut cluster = cluster();
         cluster.split(0, 1, is_partitioned);
         cluster.run_ms(120_000);
-        let (mut taken, place) = (reset(&mut cluster, hal(), None), usize::from(is_partitioned));
+        let (mut taken, index) = (reset(&mut cluster, hal(), None), usize::from(is_partitioned));
         if !is_partitioned {
             // The reset falls between a change and the continuation of its session.
             reset(&mut cluster, Actor::Operator, None);
             taken = cluster.ask(0, ContinueSession { session: taken.session }).expect("a session");
         }
         let session = taken.session;
-        assert!(cluster.ask(place, TieUpstream { session: session.clone(), who: account("hal", "") }).is_err());
-        assert!(cluster.ask(place, ChangePassword { session, password: format!("{PASSWORD}s").into() }).is_err());
-        at_provider(&mut cluster, place, "eva", "it");
-        assert!(cluster.nodes[place].view.is_admin("eva"));
-        assert!(!matches!(cluster.try_ask(place, OpenSession { cookie: taken.cookie }), Ok(Ok(_))));
+        assert!(cluster.ask(index, LinkUpstream { session: session.clone(), who: account("hal", "") }).is_err());
+        assert!(cluster.ask(index, ChangePassword { session, password: format!("{PASSWORD}s").into() }).is_err());
+        at_provider(&mut cluster, index, "eva", "it");
+        assert!(cluster.nodes[index].view.is_admin("eva"));
+        assert!(!matches!(cluster.try_ask(index, OpenSession { cookie: taken.cookie }), Ok(Ok(_))));
     }
 }
 

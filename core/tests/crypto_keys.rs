@@ -53,7 +53,7 @@ fn the_same_seed_gives_the_same_secrets() {
 }
 
 #[test]
-fn a_node_is_named_after_its_gossip_key() {
+fn node_id_is_derived_from_gossip_key() {
     let (_, key) = crypto(1).generate_signing_key();
     let id = subject_key_id(&key.public());
     assert_eq!(node_id(&key.public()), id[..16]);

@@ -31,7 +31,7 @@ fn unhex(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_packet_comes_through_unharmed() {
+fn packet_round_trips_through_a_frame() {
     let (alice, bob) = (node(1), node(2));
     for length in [0, 1, 127, 128, 255, 256, 1024, 65_535, 65_536] {
         let packet = alice.packet_to(&bob, &vec![0xa5; length]);
@@ -134,14 +134,14 @@ fn a_frame_truncated_at_any_length_is_malformed() {
 }
 
 #[test]
-fn a_frame_for_another_key_is_not_for_us() {
+fn frame_encrypted_to_another_key_is_rejected() {
     let (alice, bob, carol) = (node(1), node(2), node(3));
     let frame = alice.seal_to(&bob, &alice.packet_to(&bob, b"hello"));
     assert_eq!(carol.read(&[&alice], &frame), Err(Reject::NotForUs));
 }
 
 #[test]
-fn a_packet_must_name_its_frame_again() {
+fn packet_header_must_match_its_frame() {
     let (alice, bob, carol) = (node(1), node(2), node(3));
     let wrong: [fn(&mut Packet, &Node); 4] = [
         |packet, other| packet.sender = other.id(),

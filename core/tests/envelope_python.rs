@@ -19,7 +19,7 @@ fn python() -> Command {
 }
 
 /// Returns true if the independent reader can run here, and prints a notice otherwise.
-fn reader_is_here() -> bool {
+fn is_reader_available() -> bool {
     let probe = "from cryptography.hazmat.primitives.asymmetric.mlkem import MLKEM768PrivateKey as K; K.generate()";
     let here = python().args(["-c", probe]).stderr(Stdio::null()).status().is_ok_and(|status| status.success());
     assert!(
@@ -61,7 +61,7 @@ fn unhex(value: &Value) -> Vec<u8> {
 }
 
 /// A node with a known signing scalar and KEM seed.
-fn known(seed: u8) -> (Node, String, String) {
+fn node_with_known_keys(seed: u8) -> (Node, String, String) {
     let mut known = node(seed);
     let (scalar, kem_seed) = (known.crypto.bytes::<32>(), known.crypto.bytes::<64>());
     known.signing = known.crypto.ecdsa.signing_key(&scalar).expect("a scalar");
@@ -72,10 +72,10 @@ fn known(seed: u8) -> (Node, String, String) {
 
 #[test]
 fn other_software_opens_our_frames() {
-    if !reader_is_here() {
+    if !is_reader_available() {
         return;
     }
-    let (alice, (bob, _, bob_kem_seed)) = (node(1), known(2));
+    let (alice, (bob, _, bob_kem_seed)) = (node(1), node_with_known_keys(2));
     for length in [0, 100, 1024, 70_000] {
         let packet = alice.packet_to(&bob, &vec![7; length]);
         let question = json!({
@@ -91,10 +91,10 @@ fn other_software_opens_our_frames() {
 
 #[test]
 fn other_software_refuses_what_we_refuse() {
-    if !reader_is_here() {
+    if !is_reader_available() {
         return;
     }
-    let (alice, (bob, _, bob_kem_seed)) = (node(1), known(2));
+    let (alice, (bob, _, bob_kem_seed)) = (node(1), node_with_known_keys(2));
     let mut frame = alice.seal_to(&bob, &alice.packet_to(&bob, b"hello"));
     let middle = frame.len() / 2;
     frame[middle] ^= 1;
@@ -110,10 +110,10 @@ fn other_software_refuses_what_we_refuse() {
 
 #[test]
 fn we_open_frames_of_other_software() {
-    if !reader_is_here() {
+    if !is_reader_available() {
         return;
     }
-    let ((alice, alice_scalar, _), bob) = (known(1), node(2));
+    let ((alice, alice_scalar, _), bob) = (node_with_known_keys(1), node(2));
     for length in [0, 100, 1024, 70_000] {
         let packet = alice.packet_to(&bob, &vec![7; length]);
         let question = json!({

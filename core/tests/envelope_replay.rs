@@ -27,7 +27,7 @@ fn seconds(n: u64) -> Duration {
 }
 
 #[test]
-fn a_frame_is_taken_once() {
+fn frame_is_accepted_only_once() {
     let mut window = window();
     assert_eq!(window.check_and_insert(ALICE, NOW, nonce(1), NOW), Ok(()));
     assert_eq!(window.check_and_insert(ALICE, NOW, nonce(1), NOW), Err(Reject::Replayed));
@@ -100,7 +100,7 @@ fn a_clock_that_steps_back_revives_no_frame() {
 }
 
 #[test]
-fn a_full_window_moves_its_bound_and_forgets_nothing_above_it() {
+fn full_window_raises_its_floor_and_keeps_later_nonces() {
     let mut window = window();
     let sent = |n: usize| NOW.after(Duration::from_millis(n as u64));
     for n in 0..MAX_NONCES_PER_SENDER {
@@ -125,7 +125,7 @@ fn a_full_window_moves_its_bound_and_forgets_nothing_above_it() {
 }
 
 #[test]
-fn frames_of_one_instant_make_room_together() {
+fn frames_with_equal_timestamps_are_evicted_together() {
     let mut window = window();
     for n in 0..MAX_NONCES_PER_SENDER {
         assert_eq!(window.check_and_insert(ALICE, NOW, nonce(n), NOW), Ok(()));
@@ -146,7 +146,7 @@ mod law {
     proptest! {
         /// No frame is accepted twice, in whatever order frames and clock readings come.
         #[test]
-        fn no_frame_is_taken_twice(steps in prop::collection::vec((0..40_u64, 0..6_usize, 0..400_u64), 1..200)) {
+        fn no_frame_is_accepted_twice(steps in prop::collection::vec((0..40_u64, 0..6_usize, 0..400_u64), 1..200)) {
             let mut window = window();
             let mut taken = BTreeSet::new();
             for (sent, n, now) in steps {

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use serde_json::json;
-use symbolon_core::admin::{CreateGiven, DeleteClient, EditClient, Given, new_client};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, new_client};
 use symbolon_core::apps::forward_auth::*;
-use symbolon_core::ask::{Context, Known, Outcome, Question, Refusal};
 use symbolon_core::config::{
     MAX_APP_ORIGINS, MAX_PENDING_COOKIE_BYTES, MAX_REMOTE_GROUPS_BYTES, MAX_RETURN_PATH_BYTES, SITE_CODE_TTL,
 };
 use symbolon_core::oauth::{Authorization, Authorize};
+use symbolon_core::request::{Context, Outcome, Question, Refusal, WorkResults};
 use symbolon_core::state::{AppOrigin, AppRule, Client, Group, Membership, SiteFault, SiteOrigin, normalized_origin};
 
 use crate::common::cluster::Cluster;
@@ -43,13 +43,18 @@ fn typed_origins_are_normalized_or_refused() {
     }
 }
 
-fn add(cluster: &mut Cluster, place: usize, id: &str, origins: &[&str]) -> Result<(), Refusal> {
+fn add(cluster: &mut Cluster, index: usize, id: &str, origins: &[&str]) -> Result<(), Refusal> {
     let client = new_client(&json!({ "client_name": id, "protect": true, "origins": origins }))?;
-    cluster.ask(place, CreateGiven(client, Given { id: Some(id.into()), ..Given::default() })).map(drop)
+    cluster
+        .ask(
+            index,
+            CreateClientWithOptions(client, ClientOptions { id: Some(id.into()), ..ClientOptions::default() }),
+        )
+        .map(drop)
 }
 
-fn edit(cluster: &mut Cluster, place: usize, id: &str, profile: serde_json::Value) {
-    cluster.ask(place, EditClient { id: id.into(), profile }).expect("a valid edit");
+fn edit(cluster: &mut Cluster, index: usize, id: &str, profile: serde_json::Value) {
+    cluster.ask(index, EditClient { id: id.into(), profile }).expect("a valid edit");
 }
 
 fn owner(cluster: &Cluster, origin: &str) -> Result<String, SiteFault> {
@@ -97,8 +102,8 @@ fn origin_that_was_registered_twice_concurrently_is_served_by_no_app_until_one_r
     cluster.run_ms(5_000);
     add(&mut cluster, 0, "all", &["*.home.example"]).expect("a free origin");
     cluster.split(0, 1, true);
-    for (place, id) in [(0, "one"), (1, "two")] {
-        add(&mut cluster, place, id, &["wiki.home.example"]).expect("it is free on this side");
+    for (index, id) in [(0, "one"), (1, "two")] {
+        add(&mut cluster, index, id, &["wiki.home.example"]).expect("it is free on this side");
     }
     cluster.split(0, 1, false);
     cluster.run_ms(20_000);
@@ -227,7 +232,7 @@ fn cached_cookie_expires_with_its_session_and_opens_no_other_site() {
     site.flow.world.put("wiki", &Client { name: "Wiki".into(), protect: Some(true), origins, ..Client::default() });
     let query = site.begin("/");
     site.finish(&query).expect("a sign-in");
-    let (admissions, known, headers) = (Admissions::default(), Known::default(), site.headers("/"));
+    let (admissions, known, headers) = (AdmissionCache::default(), WorkResults::default(), site.headers("/"));
     let year = Duration::from_secs(366 * 86_400);
     for (host, wait, expected) in [
         ("wiki.example", Duration::ZERO, CheckResult::Session),

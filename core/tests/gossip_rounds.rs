@@ -6,31 +6,31 @@ use std::time::Duration;
 
 use symbolon_core::config::MAX_RECORDS_PER_FRAME;
 use symbolon_core::crdt::{Digest, Incarnation, NodeId};
-use symbolon_core::gossip::{Gossip, Incoming, Local, PUSH_PEERS, Peer, Sent};
+use symbolon_core::gossip::{Gossip, IncomingMessage, LocalState, PUSH_PEERS, Peer, SentSummary};
 use symbolon_core::state::{NodeRecord, Scope, View};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::message::Message;
 
 use crate::common::cluster::Cluster;
 
-const THEIRS: NodeId = NodeId([7; 16]);
-const LIFE: Incarnation = Incarnation(1);
+const PEER: NodeId = NodeId([7; 16]);
+const INCARNATION: Incarnation = Incarnation(1);
 
 fn records_of(_: &View) -> Digest {
     Digest([1; 16])
 }
 
 /// A node that has some state of its own, its gossip, and a peer of which nothing is known.
-fn acquainted() -> (Cluster, Gossip) {
-    let mut cluster = Cluster::strangers(1);
-    cluster.define(0, "first");
+fn node_with_peer() -> (Cluster, Gossip) {
+    let mut cluster = Cluster::unpinned(1);
+    cluster.define_scope(0, "first");
     let mut gossip = Gossip::new([1; 32], &cluster.nodes[0].config.gossip, Tick(0));
-    gossip.meet(THEIRS, &"https://them".into(), Tick(0));
+    gossip.add_peer(PEER, &"https://them".into(), Tick(0));
     (cluster, gossip)
 }
 
 /// The message of a peer that holds exactly this view and has our node record.
-fn says(view: &View, number: u64) -> Message {
+fn message_for(view: &View, number: u64) -> Message {
     let own = view.nodes.get(&view.identity.node).expect("a node has a record");
     Message {
         audit_stored: u64::MAX,
@@ -44,9 +44,10 @@ fn says(view: &View, number: u64) -> Message {
     }
 }
 
-fn hear(peer: &mut Peer, view: &View, message: Message) {
+fn receive(peer: &mut Peer, view: &View, message: Message) {
     let own = view.identity.incarnation;
-    peer.receive(Incoming { incarnation: LIFE, own, message, now: Tick(0) }).expect("it contradicts nothing");
+    peer.receive(IncomingMessage { incarnation: INCARNATION, own, message, now: Tick(0) })
+        .expect("it contradicts nothing");
 }
 
 /// Runs one gossip round, and returns whether another follows at once.
@@ -61,16 +62,16 @@ fn round_of(
     eager: bool,
     meanwhile: impl FnOnce(&mut Gossip),
 ) -> bool {
-    let exchange = gossip.depart(THEIRS, Sent::default(), [0; 16], held, Tick(0));
+    let exchange = gossip.start_round(PEER, SentSummary::default(), [0; 16], held, Tick(0));
     meanwhile(gossip);
-    let flight = gossip.arrived(THEIRS, exchange, Tick(0)).expect("it is in flight");
-    let peer = gossip.peers.get_mut(&THEIRS).expect("it is known");
-    peer.goes_on(&flight, view, records_of(view), eager)
+    let flight = gossip.complete_round(PEER, exchange, Tick(0)).expect("it is in flight");
+    let peer = gossip.peers.get_mut(&PEER).expect("it is known");
+    peer.needs_another_round(&flight, view, records_of(view), eager)
 }
 
 #[test]
-fn rounds_that_bring_nothing_come_to_an_end_but_news_goes_on() {
-    let (cluster, mut gossip) = acquainted();
+fn rounds_continue_only_while_they_make_progress() {
+    let (cluster, mut gossip) = node_with_peer();
     let view = cluster.nodes[0].view.clone();
     let goes_on = |gossip: &mut Gossip| round(gossip, &view, &view, |_| {});
     let times = (0..10).take_while(|_| goes_on(&mut gossip)).count();
@@ -86,95 +87,97 @@ fn rounds_that_bring_nothing_come_to_an_end_but_news_goes_on() {
 }
 
 #[test]
-fn what_came_while_a_round_was_under_way_is_left_to_its_author() {
+fn changes_merged_during_a_round_are_not_relayed() {
     let mut cluster = Cluster::of(2);
     let mut gossip = Gossip::new([1; 32], &cluster.nodes[0].config.gossip, Tick(0));
-    gossip.meet(THEIRS, &"https://them".into(), Tick(0));
+    gossip.add_peer(PEER, &"https://them".into(), Tick(0));
     let before = cluster.nodes[0].view.clone();
-    cluster.define(1, "theirs");
+    cluster.define_scope(1, "theirs");
     cluster.run_ms(100);
     let after = cluster.nodes[0].view.clone();
     assert!(after.get::<Scope>("theirs").is_some());
     let goes_on = |gossip: &mut Gossip, held: &Arc<View>, eager| {
-        hear(gossip.peers.get_mut(&THEIRS).expect("it is known"), &after, says(&before, 1));
+        receive(gossip.peers.get_mut(&PEER).expect("it is known"), &after, message_for(&before, 1));
         round_of(gossip, held, &after, eager, |_| {})
     };
     assert!(!goes_on(&mut gossip, &before, false), "it holds what was held when the round was opened");
     assert!(goes_on(&mut gossip, &after, false), "here it does not");
     assert!(goes_on(&mut gossip, &before, true), "unless its author cannot reach everybody");
-    assert!(!gossip.peers[&THEIRS].is_equal(&after, records_of(&after)), "and is asked again in an interval");
+    assert!(!gossip.peers[&PEER].is_equal(&after, records_of(&after)), "and is asked again in an interval");
 }
 
 #[test]
-fn what_was_written_here_meanwhile_goes_on_even_if_a_reply_carried_it() {
-    let (mut cluster, mut gossip) = acquainted();
+fn local_write_during_a_round_starts_another_even_if_a_reply_carried_it() {
+    let (mut cluster, mut gossip) = node_with_peer();
     let before = cluster.nodes[0].view.clone();
-    cluster.define(0, "second");
+    cluster.define_scope(0, "second");
     let after = cluster.nodes[0].view.clone();
-    let exchange = gossip.depart(THEIRS, Sent::default(), [0; 16], &before, Tick(0));
-    let peer = gossip.peers.get_mut(&THEIRS).expect("it is known");
-    hear(peer, &after, says(&before, 1)); // The peer sent this before it received our change.
-    let flight = gossip.arrived(THEIRS, exchange, Tick(0)).expect("it is in flight");
-    let peer = gossip.peers.get_mut(&THEIRS).expect("it is known");
-    assert!(peer.goes_on(&flight, &after, records_of(&after), false));
+    let exchange = gossip.start_round(PEER, SentSummary::default(), [0; 16], &before, Tick(0));
+    let peer = gossip.peers.get_mut(&PEER).expect("it is known");
+    receive(peer, &after, message_for(&before, 1)); // The peer sent this before it received our change.
+    let flight = gossip.complete_round(PEER, exchange, Tick(0)).expect("it is in flight");
+    let peer = gossip.peers.get_mut(&PEER).expect("it is known");
+    assert!(peer.needs_another_round(&flight, &after, records_of(&after), false));
 }
 
 /// Whether gossip continues after the peer lists these record versions. `listed` is whether we sent it our list.
-fn goes_on_after(view: &Arc<View>, listed: bool, versions: Vec<(NodeId, u64)>) -> bool {
+fn continues_after(view: &Arc<View>, listed: bool, versions: Vec<(NodeId, u64)>) -> bool {
     let mut gossip = Gossip::new([1; 32], &view.config.gossip, Tick(0));
-    gossip.meet(THEIRS, &"https://them".into(), Tick(0));
-    let exchange = gossip.depart(THEIRS, Sent { listed, ..Sent::default() }, [0; 16], view, Tick(0));
-    let lists = Message { record_versions: versions, record_digest: Digest([2; 16]), ..says(view, 1) };
-    hear(gossip.peers.get_mut(&THEIRS).expect("it is known"), view, lists);
-    let flight = gossip.arrived(THEIRS, exchange, Tick(0)).expect("it is in flight");
-    gossip.peers.get_mut(&THEIRS).expect("it is known").goes_on(&flight, view, records_of(view), false)
+    gossip.add_peer(PEER, &"https://them".into(), Tick(0));
+    let exchange = gossip.start_round(PEER, SentSummary { listed, ..SentSummary::default() }, [0; 16], view, Tick(0));
+    let lists = Message { record_versions: versions, record_digest: Digest([2; 16]), ..message_for(view, 1) };
+    receive(gossip.peers.get_mut(&PEER).expect("it is known"), view, lists);
+    let flight = gossip.complete_round(PEER, exchange, Tick(0)).expect("it is in flight");
+    gossip.peers.get_mut(&PEER).expect("it is known").needs_another_round(&flight, view, records_of(view), false)
 }
 
 #[test]
-fn a_list_that_lacks_what_was_held_is_answered_and_one_that_shows_more_is_asked() {
+fn differing_record_list_triggers_a_push_or_a_pull() {
     let cluster = Cluster::of(2);
     let view = cluster.nodes[0].view.clone();
     let all: Vec<(NodeId, u64)> = view.nodes.values().map(|record| (record.node, record.version)).collect();
-    assert!(!goes_on_after(&view, true, all.clone()), "both hold the same, whatever the digest was a moment ago");
-    assert!(goes_on_after(&view, false, all[..1].to_vec()), "it lacks one");
+    assert!(!continues_after(&view, true, all.clone()), "both hold the same, whatever the digest was a moment ago");
+    assert!(continues_after(&view, false, all[..1].to_vec()), "it lacks one");
     let newer: Vec<_> = all.iter().map(|(node, version)| (*node, version + 1)).collect();
-    assert!(goes_on_after(&view, true, newer.clone()), "it was told which ones we have, and has newer ones");
-    assert!(!goes_on_after(&view, false, newer), "it does not know what to send: that takes an interval");
+    assert!(continues_after(&view, true, newer.clone()), "it was told which ones we have, and has newer ones");
+    assert!(!continues_after(&view, false, newer), "it does not know what to send: that takes an interval");
 }
 
 /// A node that waits for many peers contacts a few at a time, and none of them twice within the interval.
 #[test]
-fn hurry_goes_to_a_few_at_one_time() {
-    let (cluster, mut gossip) = acquainted();
+fn urgent_rounds_contact_few_peers_at_a_time() {
+    let (cluster, mut gossip) = node_with_peer();
     let view = cluster.nodes[0].view.clone();
     let interval = cluster.nodes[0].config.gossip.interval;
-    (0..3 * PUSH_PEERS as u8).for_each(|n| gossip.meet(NodeId([100 + n; 16]), &"https://them".into(), Tick(0)));
+    (0..3 * PUSH_PEERS as u8).for_each(|n| gossip.add_peer(NodeId([100 + n; 16]), &"https://them".into(), Tick(0)));
     gossip.peers.values_mut().for_each(|peer| peer.urgent = false);
     let urgent = |gossip: &Gossip| -> Vec<NodeId> {
         gossip.peers.values().filter(|peer| peer.urgent).map(|peer| peer.node).collect()
     };
-    gossip.hurry(|_| false, interval, Tick(0));
+    gossip.contact_lagging(|_| false, interval, Tick(0));
     assert!(urgent(&gossip).is_empty(), "nobody is lacking");
-    gossip.hurry(|_| true, interval, Tick(0));
+    gossip.contact_lagging(|_| true, interval, Tick(0));
     let first = urgent(&gossip);
     assert_eq!(first.len(), PUSH_PEERS);
-    let opened: Vec<_> =
-        first.iter().map(|node| (*node, gossip.depart(*node, Sent::default(), [0; 16], &view, Tick(0)))).collect();
-    gossip.hurry(|_| true, interval, Tick(0));
+    let opened: Vec<_> = first
+        .iter()
+        .map(|node| (*node, gossip.start_round(*node, SentSummary::default(), [0; 16], &view, Tick(0))))
+        .collect();
+    gossip.contact_lagging(|_| true, interval, Tick(0));
     assert!(urgent(&gossip).is_empty(), "so many rounds are open");
     for (node, exchange) in opened {
-        gossip.arrived(node, exchange, Tick(1)).expect("it is in flight");
+        gossip.complete_round(node, exchange, Tick(1)).expect("it is in flight");
         gossip.peers.get_mut(&node).expect("it is known").last_exchange = Some(Tick(1));
     }
-    gossip.hurry(|_| true, interval, Tick(2));
+    gossip.contact_lagging(|_| true, interval, Tick(2));
     let second = urgent(&gossip);
     assert_eq!(second.len(), PUSH_PEERS);
     assert!(second.iter().all(|node| !first.contains(node)), "those were just heard");
 }
 
 #[test]
-fn records_that_are_not_taken_do_not_stand_before_the_others() {
-    let (cluster, mut gossip) = acquainted();
+fn ignored_records_do_not_block_other_records() {
+    let (cluster, mut gossip) = node_with_peer();
     let mut view = View::clone(&cluster.nodes[0].view);
     let own: Arc<NodeRecord> = view.nodes.get(&view.identity.node).expect("a node has a record").clone();
     let count = MAX_RECORDS_PER_FRAME + 10;
@@ -182,9 +185,9 @@ fn records_that_are_not_taken_do_not_stand_before_the_others() {
         let node = NodeId([n as u8 + 10; 16]);
         view.nodes.insert(node, Arc::new(NodeRecord { node, ..NodeRecord::clone(&own) }));
     }
-    let peer = gossip.peers.get_mut(&THEIRS).expect("it is known");
+    let peer = gossip.peers.get_mut(&PEER).expect("it is known");
     let marks = imbl::OrdMap::new();
-    let local = Local {
+    let local = LocalState {
         view: &view,
         number: 1,
         record_digest: records_of(&view),
@@ -198,11 +201,11 @@ fn records_that_are_not_taken_do_not_stand_before_the_others() {
     let mut offered = BTreeSet::new();
     for number in 1..=3 {
         let has_none = Message {
-            record_versions: vec![(THEIRS, 1)],
+            record_versions: vec![(PEER, 1)],
             record_digest: Digest([2; 16]),
-            ..says(&cluster.nodes[0].view, number)
+            ..message_for(&cluster.nodes[0].view, number)
         };
-        hear(peer, &view, has_none);
+        receive(peer, &view, has_none);
         let (_, sent) = peer.compose(&local);
         offered.extend(sent.records.into_iter().map(|(node, _)| node));
     }

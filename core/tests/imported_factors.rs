@@ -3,11 +3,11 @@
 use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
 use serde_json::json;
 use symbolon_core::admin::{DeleteUser, ResetFactors};
-use symbolon_core::ask::{Change, Context, Known};
 use symbolon_core::config::Config;
 use symbolon_core::login::imported::{self, SourcePasskey, SourceTotp};
 use symbolon_core::login::*;
-use symbolon_core::state::{MAX_PASSKEYS, Member, PasskeyHandle, Sub, TotpAlgorithm, TotpKey};
+use symbolon_core::request::{Change, Context, WorkResults};
+use symbolon_core::state::{CollectionValue, MAX_PASSKEYS, PasskeyHandle, Sub, TotpAlgorithm, TotpKey};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
@@ -35,8 +35,8 @@ fn with_totp(name: &str, key: &TotpKey) -> ImportUser {
 
 fn ticket(cluster: &mut Cluster, name: &str) -> Option<Zeroizing<String>> {
     match cluster.ask(0, LogIn { username: name.into(), password: "secret".to_owned().into() }) {
-        Ok(Passed::Half(ticket)) => Some(ticket.0),
-        Ok(Passed::In(_)) => None,
+        Ok(FirstFactorResult::Half(ticket)) => Some(ticket.0),
+        Ok(FirstFactorResult::In(_)) => None,
         Err(fault) => panic!("{fault}"),
     }
 }
@@ -45,7 +45,7 @@ fn ticket(cluster: &mut Cluster, name: &str) -> Option<Zeroizing<String>> {
 fn with_code(cluster: &mut Cluster, name: &str, key: &TotpKey, steps: u64) -> Option<Session> {
     let ticket = ticket(cluster, name).expect("the password alone is not enough");
     let code = totp::code_for(key, Wall(cluster.now(0).wall.0 + steps * u64::from(key.period_s) * 1000));
-    Some(cluster.ask(0, ShowSecondFactor { ticket, proof: FactorProof::Code(code.into()) }).ok()?.session)
+    Some(cluster.ask(0, VerifySecondFactor { ticket, proof: FactorProof::Code(code.into()) }).ok()?.session)
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn imported_codes_work_once_and_older_builds_still_demand_a_factor() {
         for is_accepted in [true, false] {
             let (ticket, proof) =
                 (ticket(&mut cluster, &name).expect("a ticket"), FactorProof::Code(code.clone().into()));
-            assert_eq!(cluster.ask(0, ShowSecondFactor { ticket, proof }).is_ok(), is_accepted, "{name}");
+            assert_eq!(cluster.ask(0, VerifySecondFactor { ticket, proof }).is_ok(), is_accepted, "{name}");
         }
     }
 }
@@ -94,12 +94,12 @@ fn replacing_or_removing_an_imported_authenticator_removes_its_key() {
                     cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
                 let new = TotpKey::native(&BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32"));
                 let code = totp::code_for(&new, cluster.now(0).wall);
-                let codes = cluster.ask(0, NewAuthenticator { session, hidden: started.hidden, code });
+                let codes = cluster.ask(0, ConfirmAuthenticator { session, hidden: started.hidden, code });
                 assert!(!codes.expect("a valid code").is_empty());
                 assert!(with_code(&mut cluster, name, &key, 1).is_none());
                 assert!(with_code(&mut cluster, name, &new, 1).is_some());
             }
-            "stop" => cluster.ask(0, StopSecondFactor { session }).expect("a fresh session"),
+            "stop" => cluster.ask(0, DisableSecondFactor { session }).expect("a fresh session"),
             "reset" => cluster.ask(0, ResetFactors { name: name.into() }).expect("the user exists"),
             _ => cluster.ask(0, DeleteUser { name: name.into() }).expect("the user exists"),
         }
@@ -152,7 +152,7 @@ fn with_passkey(name: &str, key: &SoftwareKey, is_second_factor: bool) -> Import
 }
 
 fn with_key(cluster: &mut Cluster, browser: &str, key: &SoftwareKey) -> Option<Session> {
-    let options = cluster.ask(0, AskForPasskey { browser: browser.to_owned().into() }).expect("a challenge");
+    let options = cluster.ask(0, BeginPasskeyLogin { browser: browser.to_owned().into() }).expect("a challenge");
     let question = LogInWithPasskey { browser: browser.to_owned().into(), answer: key.get(&options) };
     Some(cluster.ask(0, question).ok()?.session)
 }
@@ -166,7 +166,7 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
     cluster.boot(0).expect("an intact disk");
     cluster.run_ms(10_000);
     let rp_ids = |cluster: &mut Cluster, browser: &str| {
-        let options = cluster.ask(0, AskForPasskey { browser: browser.to_owned().into() }).expect("a challenge");
+        let options = cluster.ask(0, BeginPasskeyLogin { browser: browser.to_owned().into() }).expect("a challenge");
         json!([options["rpId"], options["rpIds"]])
     };
 
@@ -206,7 +206,7 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
 
 #[test]
 fn unusable_factors_are_reported_and_store_nothing() {
-    let (world, known, sub) = (World::new(), Known::default(), Sub([7; 16]));
+    let (world, known, sub) = (World::new(), WorkResults::default(), Sub([7; 16]));
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
     let [short, valid, long] = [9, 20, 129].map(|bytes| BASE32_NOPAD.encode(&vec![1; bytes]));
     let totp = SourceTotp { secret: &valid, algorithm: "SHA1", digits: 6, period_s: 30 };

@@ -3,11 +3,11 @@
 
 use serde_json::json;
 use symbolon_core::admin::{AddUser, DeleteClient, DeleteUser, EditUser, Password, RotateSecret};
-use symbolon_core::ask::{Context, Decided, Decision, Refusal};
 use symbolon_core::login::foreign_hash::{self, SlowestHashes, parse};
 use symbolon_core::login::{LogIn, OpenSession};
-use symbolon_core::oauth::{Form, IssueToken, Presentation, UpgradeSecret};
-use symbolon_core::state::{Client, ImportedPassword, ImportedSecret, Member};
+use symbolon_core::oauth::{ClientRequest, Form, IssueToken, UpgradeSecret};
+use symbolon_core::request::{Context, Decision, DecisionResult, Refusal};
+use symbolon_core::state::{Client, CollectionValue, ImportedPassword, ImportedSecret};
 
 use crate::common::cluster::Cluster;
 
@@ -38,7 +38,7 @@ impl Decision for ImportUser {
 
     const NAME: &'static str = "import_user";
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (sub, mut changes) = add(self.0, None).judge(on)?;
         changes.extend(foreign_hash::password_changes(on, self.0, sub, &parse(&self.1)?)?);
         Ok(((), changes))
@@ -54,7 +54,7 @@ impl Decision for ImportSecret {
 
     const NAME: &'static str = "import_secret";
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.0).expect("the client exists");
         Ok(((), foreign_hash::secret_changes(on, &self.0, client, &parse(OLD)?)?))
     }
@@ -203,7 +203,7 @@ fn slowest_hashes_follow_imports_and_upgrades() {
 fn authenticate(cluster: &mut Cluster, id: &str, secret: &str) -> (usize, bool) {
     let form = [("grant_type", "client_credentials"), ("client_id", id), ("client_secret", secret)];
     let form = Form::parse(serde_urlencoded::to_string(form).expect("pairs").as_bytes()).expect("a form");
-    let request = Presentation::new(None, form);
+    let request = ClientRequest::new(None, form);
     let checks = UpgradeSecret::needed_for(&request, &cluster.nodes[0].view, cluster.now(0).wall);
     let count = checks.into_iter().map(|check| cluster.ask(0, check)).filter(|is_upgraded| *is_upgraded).count();
     (count, cluster.ask(0, IssueToken(request)).is_ok())

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use symbolon_core::admin::{AddUser, DeleteUser, RenameUser, SetDisabled};
 use symbolon_core::apps::AppIdentity;
-use symbolon_core::ask::{Change, Context, Decided, Decision, Outcome, Refusal, Work};
 use symbolon_core::config::Config;
 use symbolon_core::login::imported::{self, SourceSubjects};
 use symbolon_core::oauth::{Authorize, NotifyApps};
+use symbolon_core::request::{Change, Context, Decision, DecisionResult, Outcome, Refusal, Work};
 use symbolon_core::state::{
-    Capability, Client, Credential, FormerSubjects, MAX_SUBJECT_BYTES, Member, PeopleSlice, Profile, Sub, SubjectUse,
-    View,
+    Capability, Client, CollectionValue, Credential, FormerSubjects, MAX_SUBJECT_BYTES, Profile, Sub, SubjectUse,
+    UserRange, View,
 };
 
 use crate::common::cluster::Cluster;
@@ -47,7 +47,7 @@ impl Decision for ImportUser {
 
     const NAME: &'static str = "import_user";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Sub> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Sub> {
         let (name, sub, by_app) = (self.name.as_str(), self.sub.as_deref(), &self.by_app);
         let source = SourceSubjects { source: "csv", sub, by_app, email: None, is_disabled: self.is_disabled };
         let imported::Subjects { sub, mut changes, .. } = imported::subjects(on.state, name, source)?;
@@ -174,7 +174,7 @@ fn concurrent_imports_give_one_user_or_disable_both() {
     cluster.kill(1);
     cluster.boot(1).expect("an intact disk");
     cluster.run_ms(10_000);
-    let disabled = |view: &View| Vec::from_iter(view.disabled_users(&PeopleSlice::after("")).map(str::to_owned));
+    let disabled = |view: &View| Vec::from_iter(view.disabled_users(&UserRange::after("")).map(str::to_owned));
     cluster.nodes.iter().for_each(|node| assert_eq!(disabled(&node.view), ["a1", "a2", "b1", "b2"]));
     let enabled = cluster.ask(0, SetDisabled { name: "a1".into(), disabled: false });
     assert_eq!(refused_field(enabled).as_deref(), Some("sub"));
@@ -228,7 +228,7 @@ fn tokens_hints_and_logout_tokens_use_the_former_subject() {
         flow.world.put("eva", &FormerSubjects { sub: EVA, public: Some(FEDERATED.into()), by_app });
         let question = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
         let Outcome::Done { changes, .. } = flow.world.decide(&question) else { panic!("it is decided") };
-        flow.carry_out(changes);
+        flow.apply(changes);
 
         let tokens = flow.redeem(&flow.code(), "").expect("a valid code");
         let hint = tokens.id_token.clone().expect("an ID token");
@@ -237,7 +237,10 @@ fn tokens_hints_and_logout_tokens_use_the_former_subject() {
         for claims in [claims(&hint), claims(&tokens.access_token), introspected, userinfo] {
             assert_eq!(claims["sub"], expected, "{claims}");
         }
-        assert_eq!(flow.back(&flow.query(&format!("&prompt=none&id_token_hint={hint}")), true)[0].0, "code");
+        assert_eq!(
+            flow.redirect_params(&flow.query(&format!("&prompt=none&id_token_hint={hint}")), true)[0].0,
+            "code"
+        );
 
         let sid = flow.session().sid;
         delete_eva(&mut flow);

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Attested, Change, Context, Decided, Decision, Known, Refusal, Stop, Worked};
 use symbolon_core::config::{
     CUTOFF_TTL, Config, MAX_INVITATION_GROUPS, MAX_INVITATION_USES, MAX_OPEN_USER_INVITATIONS,
     MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION, Upstream,
 };
 use symbolon_core::login::LogIn;
+use symbolon_core::request::{
+    Actor, Change, Context, Decision, DecisionResult, DirectoryResponse, EarlyExit, Refusal, WorkResult, WorkResults,
+};
 use symbolon_core::state::InvitationStatus::{self, *};
 use symbolon_core::state::{Capability, EntryId, EntryKind, Membership, Statement, UserInvitation};
 use symbolon_core::testkit::{ADMINS, USER};
@@ -43,21 +45,21 @@ fn add_user(cluster: &mut Cluster, name: &str, email: &str, groups: &[&str]) {
     cluster.ask(0, AddUser { name: name.into(), profile, groups, password: None }).expect("a new user");
 }
 
-fn status(cluster: &Cluster, place: usize, id: &str) -> InvitationStatus {
-    let view = &cluster.nodes[place].view;
-    view.invitation_status(id, view.get::<UserInvitation>(id).expect("it is listed"), cluster.now(place).wall)
+fn status(cluster: &Cluster, index: usize, id: &str) -> InvitationStatus {
+    let view = &cluster.nodes[index].view;
+    view.invitation_status(id, view.get::<UserInvitation>(id).expect("it is listed"), cluster.now(index).wall)
 }
 
 /// Decides a request on the first node's state at a later time, without applying its changes.
 fn decide<D: Decision>(
     cluster: &Cluster,
     after: Duration,
-    known: Vec<Worked>,
+    known: Vec<WorkResult>,
     request: &D,
-) -> Decided<D::Value, D::Fault> {
+) -> DecisionResult<D::Value, D::Fault> {
     let (node, mut now) = (&cluster.nodes[0], cluster.now(0));
     now.wall = now.wall.after(after);
-    request.judge(&Context { state: &node.view, known: &Known::from(known), now, crypto: &node.crypto })
+    request.judge(&Context { state: &node.view, known: &WorkResults::from(known), now, crypto: &node.crypto })
 }
 
 struct Write(Change);
@@ -68,7 +70,7 @@ impl Decision for Write {
 
     const NAME: &'static str = "write";
 
-    fn judge(&self, _: &Context<'_>) -> Decided {
+    fn judge(&self, _: &Context<'_>) -> DecisionResult {
         Ok(((), vec![self.0.clone()]))
     }
 }
@@ -233,7 +235,7 @@ fn accepting_a_database_ends_the_invitations_that_only_a_peer_has() {
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     cluster.split(0, 1, false);
     cluster.run_ms(60_000);
-    assert_eq!([0, 1].map(|place| status(&cluster, place, &invitation.id)), [Invalidated; 2]);
+    assert_eq!([0, 1].map(|index| status(&cluster, index, &invitation.id)), [Invalidated; 2]);
 }
 
 #[test]
@@ -243,7 +245,10 @@ fn expired_invitation_is_refused_and_removed_after_the_retention_period() {
     cluster.ask(0, form(&invitation, "eva")).expect("it is open");
     let read = ReadInvitation { secret: secret(&invitation).to_owned().into() };
     assert!(decide(&cluster, DAY / 2, Vec::new(), &read).is_ok());
-    assert!(matches!(decide(&cluster, DAY, Vec::new(), &read), Err(Stop::Refused(InvitationFault::Closed(Expired)))));
+    assert!(matches!(
+        decide(&cluster, DAY, Vec::new(), &read),
+        Err(EarlyExit::Refused(InvitationFault::Closed(Expired)))
+    ));
     for (after, removed) in [(USER_INVITATION_RETENTION, 0), (USER_INVITATION_RETENTION + DAY, 3)] {
         let (_, changes) = decide(&cluster, after, Vec::new(), &creation(1, &[])).expect("a valid invitation");
         assert_eq!(changes.iter().filter(|change| matches!(change, Change::Remove(_))).count(), removed);
@@ -255,9 +260,11 @@ fn username_is_accepted_only_if_the_directory_confirms_that_it_is_unused() {
     let mut cluster = Cluster::of(1);
     cluster.reconfigure(0, Config { directory: Some(Upstream::default()), ..config("n1") });
     let invitation = cluster.ask(0, creation(1, &[])).expect("a valid invitation");
-    let person = Attested::Person { subject: "7".into(), claims: Default::default() };
-    for (answer, is_accepted) in [(Attested::Nobody, true), (person, false), (Attested::Silent, false)] {
-        let known = vec![Worked::Attested(answer.clone()), Worked::Hashed(PASSWORD.into())];
+    let person = DirectoryResponse::Person { subject: "7".into(), claims: Default::default() };
+    for (answer, is_accepted) in
+        [(DirectoryResponse::Nobody, true), (person, false), (DirectoryResponse::Silent, false)]
+    {
+        let known = vec![WorkResult::Attested(answer.clone()), WorkResult::Hashed(PASSWORD.into())];
         assert_eq!(
             decide(&cluster, Duration::ZERO, known, &form(&invitation, "eva")).is_ok(),
             is_accepted,
@@ -273,32 +280,32 @@ fn partitioned_sides_each_admit_the_remaining_uses_and_a_revocation_wins() {
     cluster.ask(0, form(&shared, "early")).expect("it is open");
     cluster.run_ms(2_000);
     cluster.split(0, 1, true);
-    for place in 0..2 {
-        assert!(cluster.ask(place, form(&shared, &format!("first{place}"))).is_ok());
-        assert_eq!(cluster.ask(place, form(&shared, "second")), Err(InvitationFault::Closed(UsedUp)));
+    for index in 0..2 {
+        assert!(cluster.ask(index, form(&shared, &format!("first{index}"))).is_ok());
+        assert_eq!(cluster.ask(index, form(&shared, "second")), Err(InvitationFault::Closed(UsedUp)));
     }
     cluster.ask(0, RevokeInvitation { id: revoked.id.clone() }).expect("it exists");
     cluster.run_ms(1_000);
     cluster.ask(1, form(&revoked, "racer")).expect("this side lacks the revocation");
     cluster.split(0, 1, false);
     cluster.run_ms(20_000);
-    for place in 0..2 {
-        assert_eq!([status(&cluster, place, &shared.id), status(&cluster, place, &revoked.id)], [UsedUp, Revoked]);
-        let view = &cluster.nodes[place].view;
+    for index in 0..2 {
+        assert_eq!([status(&cluster, index, &shared.id), status(&cluster, index, &revoked.id)], [UsedUp, Revoked]);
+        let view = &cluster.nodes[index].view;
         let uses = view.invitation_uses(&shared.id).len();
         assert_eq!((uses, view.get::<UserInvitation>(&shared.id).expect("it is listed").excess(uses)), (3, 1));
     }
 }
 
-fn listed(world: &World, place: usize) -> Vec<ListedInvitation> {
-    let node = &world.cluster.nodes[place];
-    node_invitations(&node.view, world.cluster.now(place).wall, &node.crypto)
+fn listed(world: &World, index: usize) -> Vec<ListedInvitation> {
+    let node = &world.cluster.nodes[index];
+    node_invitations(&node.view, world.cluster.now(index).wall, &node.crypto)
 }
 
 #[test]
 fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_older_builds() {
     let mut world = World::of(2);
-    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
+    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     let id = invitation.id(&world.cluster.nodes[0].crypto);
     world.settle();
     assert_eq!(listed(&world, 1).iter().map(|one| (&one.id, one.status)).collect::<Vec<_>>(), [(&id, Open)]);
@@ -308,14 +315,14 @@ fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_ol
     (0..2).for_each(|_| world.cluster.ask(1, RevokeNodeInvitation { id: id.clone() }).expect("it is unused"));
     world.settle();
     let entry = EntryId::new(EntryKind::INVITATION, u128::from_str_radix(&id, 16).expect("hex").to_be_bytes());
-    for place in 0..2 {
-        assert!(world.knock(place, newcomer, &invitation).is_err());
-        assert_eq!((listed(&world, place)[0].status, listed(&world, place)[0].inviter), (Revoked, world.id(0)));
-        let value = world.cluster.nodes[place].view.entries.get(&entry).expect("it is kept");
+    for index in 0..2 {
+        assert!(world.request_join(index, newcomer, &invitation).is_err());
+        assert_eq!((listed(&world, index)[0].status, listed(&world, index)[0].inviter), (Revoked, world.id(0)));
+        let value = world.cluster.nodes[index].view.entries.get(&entry).expect("it is kept");
         assert_eq!(Statement::from_bytes(value.bytes()), None);
     }
     let used = world.invite(0).expect("a member invites");
-    world.knock(0, newcomer, &used).expect("it is open");
+    world.request_join(0, newcomer, &used).expect("it is open");
     let id = used.id(&world.cluster.nodes[0].crypto);
     assert!(matches!(world.cluster.ask(0, RevokeNodeInvitation { id }), Err(Refusal::Invalid(_))));
 }
@@ -323,17 +330,17 @@ fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_ol
 #[test]
 fn node_that_joins_concurrently_with_a_revocation_stays_a_member_and_is_listed() {
     let mut world = World::of(2);
-    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
+    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     world.settle();
     world.cluster.split(0, 1, true);
     let id = invitation.id(&world.cluster.nodes[0].crypto);
     world.cluster.ask(1, RevokeNodeInvitation { id }).expect("it is unused here");
-    world.knock(0, newcomer, &invitation).expect("the inviter lacks the revocation");
+    world.request_join(0, newcomer, &invitation).expect("the inviter lacks the revocation");
     world.cluster.split(0, 1, false);
     world.cluster.run_ms(20_000);
-    for place in 0..2 {
-        let ListedInvitation { status, joined, .. } = listed(&world, place).remove(0);
+    for index in 0..2 {
+        let ListedInvitation { status, joined, .. } = listed(&world, index).remove(0);
         assert_eq!((status, joined), (Revoked, vec![world.id(newcomer)]));
-        assert!(world.members(place).contains(&world.id(newcomer)));
+        assert!(world.members(index).contains(&world.id(newcomer)));
     }
 }

@@ -1,5 +1,5 @@
-//! The life cycle of signing keys: published before they sign, retired after their last token, and whatever clocks and peers do,
-//! never two active at once.
+//! Tests the life cycle of signing keys: a key is published before it signs and retired after its last token expires,
+//! and at most one is active.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl Owner {
 
     fn plan(&self, now: Now) -> Vec<KeyStep> {
         let is_withdrawn = |kid: &str| self.withdrawn.iter().any(|other| **other == *kid);
-        let around = Surroundings {
+        let around = RotationContext {
             algorithm: self.algorithm,
             now,
             config: &self.config,
@@ -90,17 +90,17 @@ fn a_lone_node_signs_at_once() {
     assert_eq!(owner.plan(at(0)), [KeyStep::Mint(JwsAlgorithm::Es256)]);
     owner.settle(at(0));
     assert_eq!(owner.active().len(), 1);
-    let signer = signing(&owner.keys, JwsAlgorithm::Es256).and_then(OwnKey::signer).expect("a signer");
+    let signer = active_key(&owner.keys, JwsAlgorithm::Es256).and_then(OwnKey::signer).expect("a signer");
     assert_eq!(signer.kid, owner.active()[0]);
     assert!(owner.plan(at(1)).is_empty());
 }
 
 #[test]
-fn a_first_key_waits_for_every_peer_that_answers_and_no_longer() {
+fn first_key_waits_only_for_reachable_peers() {
     let mut owner = Owner::new();
     owner.peers_know = Box::new(|_| false);
     owner.settle(at(0));
-    assert!(owner.active().is_empty() && signing(&owner.keys, owner.algorithm).is_none());
+    assert!(owner.active().is_empty() && active_key(&owner.keys, owner.algorithm).is_none());
     owner.settle(at(3600));
     assert_eq!(owner.keys.len(), 1, "it mints no second one while it waits");
     owner.peers_know = Box::new(|_| true);
@@ -140,7 +140,7 @@ fn a_rotated_key_waits_for_caches_and_the_old_one_retires_after_its_last_token()
 }
 
 #[test]
-fn a_peer_that_turns_up_without_the_key_begins_the_wait_anew() {
+fn peer_appearing_without_the_key_restarts_the_wait() {
     let mut owner = Owner::new();
     owner.settle(at(0));
     let old = owner.active();
@@ -170,7 +170,7 @@ fn a_wall_clock_that_jumps_does_not_cut_the_wait_short() {
 }
 
 #[test]
-fn an_old_key_is_succeeded_of_itself() {
+fn old_key_is_rotated_automatically() {
     let mut owner = Owner::new();
     owner.settle(at(0));
     let old = owner.active();
@@ -184,7 +184,7 @@ fn an_old_key_is_succeeded_of_itself() {
 }
 
 #[test]
-fn a_key_from_the_future_is_succeeded() {
+fn future_dated_key_is_rotated() {
     let mut owner = Owner::new();
     owner.settle(split(0, 10 * 365 * 86_400));
     let old = owner.active();
@@ -221,7 +221,7 @@ fn a_rotation_under_way_is_not_begun_again_and_keys_are_bounded() {
 }
 
 #[test]
-fn a_key_comes_back_only_in_one_piece() {
+fn key_is_restored_only_if_its_halves_match() {
     let crypto = soft_crypto(4);
     let (one, other) = (OwnKey::mint(&crypto, NOW), OwnKey::mint(&crypto, NOW));
     assert!(OwnKey::restore(&crypto, one.private.clone(), one.published.clone()).is_some());

@@ -1,8 +1,8 @@
 //! The LDAP decisions that need a prepared view: the index, colliding names, stale nodes and expiring secrets.
 
-use symbolon_core::admin::Obstacle;
+use symbolon_core::admin::SignInObstacle;
 use symbolon_core::apps::ldap::{
-    AppNames, BindFault, Dn, Filter, LdapIndex, Place, ResultCode, Scope, Search, SearchRequest, Step, Tree,
+    AppNames, BindFault, Dn, Filter, LdapIndex, ResultCode, Scope, Search, SearchRequest, Step, Tree, TreePosition,
 };
 use symbolon_core::config::{MAX_LDAP_DN_BYTES, Upstream};
 use symbolon_core::state::{
@@ -98,8 +98,8 @@ fn names_that_differ_only_in_case_never_share_a_dn() {
     assert_eq!(names(equal("memberOf", "cn=Staff,ou=groups,dc=mail,dc=symbolon")), "uid=eva uid=jan");
     assert_eq!(names(Filter::Present(b"memberOf")), "uid=eva uid=jan");
     let view = &directory.world.view;
-    let obstacle = |user| Obstacle::of_protocol(view, ("mail", view.get("mail").expect("the app")), Some(user));
-    assert_eq!(["Eva", "eva", "Mallory"].map(obstacle), [Some(Obstacle::AmbiguousName), None, None]);
+    let obstacle = |user| SignInObstacle::of_protocol(view, ("mail", view.get("mail").expect("the app")), Some(user));
+    assert_eq!(["Eva", "eva", "Mallory"].map(obstacle), [Some(SignInObstacle::AmbiguousName), None, None]);
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn dns_are_escaped_and_invalid_ones_are_rejected() {
     let name = r#"#a,cn=admins+"ü"\;<>"#;
     let dn = AppNames::of("mail").group(name);
     assert_eq!(dn.split(',').count(), 4);
-    assert_eq!(Dn::parse(&dn), Some(Dn::InApp("mail".into(), Place::Group(name.into()))));
+    assert_eq!(Dn::parse(&dn), Some(Dn::InApp("mail".into(), TreePosition::Group(name.into()))));
     assert_eq!(
         Dn::parse(r"UID = \45va\, X ,ou=People,DC=Mail,dc=symbolon"),
         Dn::parse(&AppNames::of("mail").user("eva, x"))
@@ -220,5 +220,5 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
 #[test]
 fn mutant_that_lists_ended_accounts_is_noticed() {
     let mutant = symbolon_core::mutants::Mutant::LdapListsEndedAccounts;
-    crate::common::noticed::notices(mutant, user_whose_directory_account_has_ended_is_not_listed);
+    crate::common::noticed::assert_catches(mutant, user_whose_directory_account_has_ended_is_not_listed);
 }

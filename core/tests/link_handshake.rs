@@ -6,15 +6,15 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use symbolon_core::crdt::{Incarnation, NodeId};
 use symbolon_core::link::{
-    FRAME_BYTES, HEADER_BYTES, HandshakeFrame, MAX_PAUSE, MIN_SECRET_BYTES, Met, Mode, Party, Place, Secret,
-    SecretFlaw, Secrets, Status, pause,
+    AuthenticatedPeer, FRAME_BYTES, HEADER_BYTES, HandshakeFrame, InvalidSecret, MAX_BACKOFF, MIN_SECRET_BYTES, Mode,
+    Party, RequestTarget, Secret, Secrets, Status, reconnect_delay,
 };
 
 const OLD: &[u8] = b"the secret that all of them have now";
 const NEW: &[u8] = b"the secret that they shall have soon";
 /// Where most requests go.
-const SYNC: Place = Place { to: [5; 16], path: "/api/gossip/sync" };
-/// Where the code begins.
+const SYNC: RequestTarget = RequestTarget { to: [5; 16], path: "/api/gossip/sync" };
+/// The offset of the MAC in a handshake frame.
 const MAC_AT: usize = 96;
 
 /// Two nodes with a TLS session between them.
@@ -39,7 +39,11 @@ impl Session {
     }
 
     /// Runs a whole handshake, and returns the results of the caller and of the called node.
-    fn open(self, caller: &Secrets, called: &Secrets) -> (Result<Met, Status>, Result<Met, Status>) {
+    fn open(
+        self,
+        caller: &Secrets,
+        called: &Secrets,
+    ) -> (Result<AuthenticatedPeer, Status>, Result<AuthenticatedPeer, Status>) {
         let (hello, waiting) = self.end(caller, 2, 5).hello();
         let (answer, met) = self.end(called, 5, 2).answer(&hello);
         (waiting.take(&answer), met)
@@ -58,7 +62,7 @@ fn permissive(current: &[u8]) -> Secrets {
     Secrets::new(Mode::Permissive, secret(current), None).expect("a secret")
 }
 
-fn changing(current: &[u8], previous: &[u8]) -> Secrets {
+fn rotating(current: &[u8], previous: &[u8]) -> Secrets {
     Secrets::new(Mode::Required, secret(current), secret(previous)).expect("two secrets")
 }
 
@@ -71,12 +75,12 @@ fn answered(party: Party<'_>, hello: &HandshakeFrame) -> Status {
 }
 
 #[track_caller]
-fn refused(outcome: (Result<Met, Status>, Result<Met, Status>), status: Status) {
+fn assert_refused(outcome: (Result<AuthenticatedPeer, Status>, Result<AuthenticatedPeer, Status>), status: Status) {
     assert_eq!(outcome, (Err(status), Err(status)), "both sides know the same reason");
 }
 
 #[test]
-fn two_nodes_with_one_secret_meet() {
+fn handshake_succeeds_with_a_shared_secret() {
     let (caller, called) = SESSION.open(&required(OLD), &required(OLD));
     let (called, caller) = (called.expect("the caller knows it"), caller.expect("the other side knows it"));
     assert_eq!((called.incarnation, caller.incarnation), (Incarnation(200), Incarnation(500)));
@@ -85,11 +89,11 @@ fn two_nodes_with_one_secret_meet() {
 
 /// `UPDATE_GOLDEN=1` rewrites the golden file. Do that only for a new version.
 #[test]
-fn the_frames_are_what_they_always_were() {
+fn handshake_frames_match_golden_file() {
     let secrets = required(OLD);
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
     let (answer, _) = SESSION.end(&secrets, 5, 2).answer(&hello);
-    let header = *secrets.asks(SYNC, b"frame").expect("it has a secret").header();
+    let header = *secrets.sign_request(SYNC, b"frame").expect("it has a secret").header();
     let written = [&hello[..], &answer, &header].map(|bytes| HEXLOWER.encode(bytes) + "\n").concat();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/link-v1.hex");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -100,14 +104,14 @@ fn the_frames_are_what_they_always_were() {
 
 #[test]
 fn another_secret_is_refused_on_both_sides() {
-    refused(SESSION.open(&required(OLD), &required(NEW)), Status::MacMismatch);
-    refused(SESSION.open(&permissive(OLD), &permissive(NEW)), Status::MacMismatch);
+    assert_refused(SESSION.open(&required(OLD), &required(NEW)), Status::MacMismatch);
+    assert_refused(SESSION.open(&permissive(OLD), &permissive(NEW)), Status::MacMismatch);
 }
 
 #[test]
 fn a_node_without_the_secret_is_refused_where_it_is_required() {
     let off = Secrets::default();
-    refused(SESSION.open(&off, &required(OLD)), Status::AuthRequired);
+    assert_refused(SESSION.open(&off, &required(OLD)), Status::AuthRequired);
     // The called node requires no secret, so it learns of the failure only when the connection closes.
     let (caller, called) = SESSION.open(&required(OLD), &off);
     assert_eq!(caller, Err(Status::AuthRequired));
@@ -115,7 +119,7 @@ fn a_node_without_the_secret_is_refused_where_it_is_required() {
 }
 
 #[test]
-fn a_frame_is_good_in_one_session_alone() {
+fn frame_is_valid_only_in_its_tls_session() {
     let secrets = required(OLD);
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
     let another = Session { exporter: 8 };
@@ -126,12 +130,12 @@ fn a_frame_is_good_in_one_session_alone() {
     assert_eq!(waiting.take(&answer), Err(Status::MacMismatch));
 }
 
-/// Somebody with a stolen identity sits between two honest nodes, and passes their frames on from one TLS session to another.
+/// An attacker with a stolen identity relays frames between the TLS sessions of two honest nodes.
 #[test]
-fn a_relay_between_two_sessions_opens_nothing() {
+fn frames_relayed_between_sessions_are_rejected() {
     let (secrets, thief) = (required(OLD), Secrets::default());
     let (to_thief, from_thief) = (Session { exporter: 1 }, Session { exporter: 2 });
-    // The thief has the identity of node 2, so both sessions are good as far as TLS can tell.
+    // The attacker has node 2's identity, so TLS accepts both sessions.
     let (hello, waiting) = to_thief.end(&secrets, 2, 5).hello();
     assert_eq!(answered(from_thief.end(&secrets, 5, 2), &hello), Status::MacMismatch);
     let (answer, _) = to_thief.end(&thief, 5, 2).answer(&hello);
@@ -139,7 +143,7 @@ fn a_relay_between_two_sessions_opens_nothing() {
 }
 
 #[test]
-fn a_frame_that_comes_back_proves_nothing() {
+fn reflected_frame_is_rejected() {
     let secrets = required(OLD);
     let (hello, waiting) = SESSION.end(&secrets, 2, 5).hello();
     let mut reflected = hello;
@@ -197,7 +201,7 @@ fn garbage_and_other_versions_are_refused() {
 }
 
 #[test]
-fn each_bit_counts() {
+fn any_flipped_bit_is_rejected() {
     let secrets = required(OLD);
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
     for at in 0..FRAME_BYTES * 8 {
@@ -208,7 +212,7 @@ fn each_bit_counts() {
 }
 
 #[test]
-fn the_secret_is_turned_on_without_a_pause() {
+fn secret_can_be_enabled_without_downtime() {
     let (off, permissive, required) = (Secrets::default(), permissive(OLD), required(OLD));
     for pair in [[&off, &permissive], [&permissive, &required]] {
         for (caller, called) in pair.iter().flat_map(|caller| pair.iter().map(move |called| (caller, called))) {
@@ -219,58 +223,58 @@ fn the_secret_is_turned_on_without_a_pause() {
 }
 
 #[test]
-fn the_secret_changes_in_three_rolls_without_a_pause() {
-    let stages = [required(OLD), changing(OLD, NEW), changing(NEW, OLD), required(NEW)];
+fn secret_rotates_in_three_steps_without_downtime() {
+    let stages = [required(OLD), rotating(OLD, NEW), rotating(NEW, OLD), required(NEW)];
     for roll in stages.windows(2) {
         for (caller, called) in roll.iter().flat_map(|caller| roll.iter().map(move |called| (caller, called))) {
             let (caller, called) = SESSION.open(caller, called);
             assert!(caller.is_ok() && called.is_ok(), "half of the nodes have the next stage");
         }
     }
-    refused(SESSION.open(&stages[0], &stages[2..][1]), Status::MacMismatch);
+    assert_refused(SESSION.open(&stages[0], &stages[2..][1]), Status::MacMismatch);
 }
 
 #[test]
 fn a_link_ends_with_the_secret_that_opened_it() {
     let met = |secrets: &Secrets| SESSION.open(secrets, secrets).1.expect("they have one secret").proof;
     let (by_old, by_none) = (met(&required(OLD)), met(&Secrets::default()));
-    assert!(required(OLD).still_take(by_old) && changing(NEW, OLD).still_take(by_old));
-    assert!(!required(NEW).still_take(by_old) && !permissive(NEW).still_take(by_old));
-    assert!(permissive(OLD).still_take(by_none) && !required(OLD).still_take(by_none));
+    assert!(required(OLD).still_accepts(by_old) && rotating(NEW, OLD).still_accepts(by_old));
+    assert!(!required(NEW).still_accepts(by_old) && !permissive(NEW).still_accepts(by_old));
+    assert!(permissive(OLD).still_accepts(by_none) && !required(OLD).still_accepts(by_none));
 }
 
 #[test]
-fn secrets_that_protect_nothing_are_refused() {
-    assert_eq!(Secret::new(&[b'x'; MIN_SECRET_BYTES - 1]).err(), Some(SecretFlaw::Short));
+fn weak_secrets_are_rejected() {
+    assert_eq!(Secret::new(&[b'x'; MIN_SECRET_BYTES - 1]).err(), Some(InvalidSecret::Short));
     assert!(Secret::new(&[b'x'; MIN_SECRET_BYTES]).is_ok());
     let made = |mode, current: Option<&[u8]>, previous: Option<&[u8]>| {
         Secrets::new(mode, current.and_then(secret), previous.and_then(secret)).err()
     };
-    assert_eq!(made(Mode::Required, Some(OLD), Some(OLD)), Some(SecretFlaw::Same));
-    assert_eq!(made(Mode::Off, Some(OLD), Some(OLD)), Some(SecretFlaw::Same));
-    assert_eq!(made(Mode::Required, None, None), Some(SecretFlaw::Missing));
-    assert_eq!(made(Mode::Permissive, None, Some(OLD)), Some(SecretFlaw::Missing));
+    assert_eq!(made(Mode::Required, Some(OLD), Some(OLD)), Some(InvalidSecret::Same));
+    assert_eq!(made(Mode::Off, Some(OLD), Some(OLD)), Some(InvalidSecret::Same));
+    assert_eq!(made(Mode::Required, None, None), Some(InvalidSecret::Missing));
+    assert_eq!(made(Mode::Permissive, None, Some(OLD)), Some(InvalidSecret::Missing));
     assert_eq!(made(Mode::Off, None, None), None);
 }
 
 /// Detects whether a type implements `Serialize`.
-struct Serialized<T>(PhantomData<T>);
+struct SerializeProbe<T>(PhantomData<T>);
 
-impl<T: serde::Serialize> Serialized<T> {
+impl<T: serde::Serialize> SerializeProbe<T> {
     const IS: bool = true;
 }
 
-trait Otherwise {
+trait NotSerializable {
     const IS: bool = false;
 }
 
-impl<T> Otherwise for Serialized<T> {}
+impl<T> NotSerializable for SerializeProbe<T> {}
 
 #[test]
 #[allow(clippy::assertions_on_constants, reason = "the compiler decides them, and says so here")]
 fn a_secret_is_never_written_anywhere() {
-    assert!(Serialized::<String>::IS && !Serialized::<Secret>::IS && !Serialized::<Secrets>::IS);
-    let secrets = changing(OLD, NEW);
+    assert!(SerializeProbe::<String>::IS && !SerializeProbe::<Secret>::IS && !SerializeProbe::<Secrets>::IS);
+    let secrets = rotating(OLD, NEW);
     let shown = format!("{secrets:?} {:?} {:?}", secret(OLD), SESSION.open(&secrets, &secrets));
     assert!(!shown.contains("shall") && !shown.contains("have now"), "{shown}");
     assert!(shown.len() < 400, "there is no room for the bytes of a key: {shown}");
@@ -282,36 +286,36 @@ fn a_secret_is_never_written_anywhere() {
 }
 
 #[test]
-fn a_header_proves_the_secret_for_one_body_at_one_place() {
-    let header = |body: &[u8]| *required(OLD).asks(SYNC, body).expect("it has a secret").header();
+fn header_proof_is_bound_to_body_and_target() {
+    let header = |body: &[u8]| *required(OLD).sign_request(SYNC, body).expect("it has a secret").header();
     let digest = |secrets: &Secrets, place, header: Option<&[u8]>| {
         secrets.admit(place, header).map(|admitted| admitted.map(|admitted| admitted.digest().to_vec()))
     };
     let (header, other) = (header(b"frame"), header(b"another"));
     let admitted = Ok(Some(header[..32].to_vec()));
     assert_eq!(digest(&required(OLD), SYNC, Some(&header)), admitted);
-    assert_eq!(digest(&changing(NEW, OLD), SYNC, Some(&header)), admitted, "also in the middle of a change");
+    assert_eq!(digest(&rotating(NEW, OLD), SYNC, Some(&header)), admitted, "also in the middle of a change");
     let spliced = [&other[..32], &header[32..]].concat();
     for wrong in [&spliced[..], &header[..HEADER_BYTES - 1], &[0; HEADER_BYTES], &[]] {
         assert_eq!(digest(&required(OLD), SYNC, Some(wrong)), Err(Status::MacMismatch));
     }
-    for elsewhere in [Place { to: [6; 16], ..SYNC }, Place { path: "/api/gossip/join", ..SYNC }] {
+    for elsewhere in [RequestTarget { to: [6; 16], ..SYNC }, RequestTarget { path: "/api/gossip/join", ..SYNC }] {
         assert_eq!(digest(&required(OLD), elsewhere, Some(&header)), Err(Status::MacMismatch), "{elsewhere:?}");
     }
     assert_eq!(digest(&required(NEW), SYNC, Some(&header)), Err(Status::MacMismatch));
     assert_eq!(digest(&required(OLD), SYNC, None), Err(Status::AuthRequired));
     assert_eq!(digest(&permissive(NEW), SYNC, Some(&header)), Ok(None));
     assert_eq!(digest(&Secrets::default(), SYNC, None), Ok(None));
-    assert!(Secrets::default().asks(SYNC, b"frame").is_none());
+    assert!(Secrets::default().sign_request(SYNC, b"frame").is_none());
 }
 
 #[test]
 fn an_answer_proves_the_secret_for_one_request() {
-    let asked = |secrets: &Secrets, body: &[u8]| secrets.asks(SYNC, body).expect("it has a secret");
+    let asked = |secrets: &Secrets, body: &[u8]| secrets.sign_request(SYNC, body).expect("it has a secret");
     let (first, second) = (asked(&required(OLD), b"first"), asked(&required(OLD), b"second"));
-    for answering in [required(OLD), permissive(OLD), changing(NEW, OLD)] {
+    for answering in [required(OLD), permissive(OLD), rotating(NEW, OLD)] {
         let admitted = answering.admit(SYNC, Some(first.header())).expect("it is the secret").expect("it is shown");
-        let proof = admitted.answers(b"answer");
+        let proof = admitted.sign_response(b"answer");
         assert_eq!(first.check(Some(&proof), b"answer"), Ok(()));
         assert_eq!(first.check(Some(&proof), b"another"), Err(Status::MacMismatch));
         assert_eq!(second.check(Some(&proof), b"answer"), Err(Status::MacMismatch), "it answers another request");
@@ -325,9 +329,9 @@ fn an_answer_proves_the_secret_for_one_request() {
 }
 
 #[test]
-fn pauses_grow_and_differ() {
-    let seconds = |failures| pause(failures, u8::MAX).as_secs();
+fn backoff_grows_and_has_jitter() {
+    let seconds = |failures| reconnect_delay(failures, u8::MAX).as_secs();
     assert_eq!([1, 2, 3, 6, 7, 100].map(seconds), [1, 2, 4, 32, 60, 60]);
-    assert_eq!(pause(100, u8::MAX), MAX_PAUSE);
-    assert_eq!(pause(1, 0), Duration::from_millis(500));
+    assert_eq!(reconnect_delay(100, u8::MAX), MAX_BACKOFF);
+    assert_eq!(reconnect_delay(1, 0), Duration::from_millis(500));
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use data_encoding::BASE32_NOPAD;
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Change, Refusal};
 use symbolon_core::config::{CUTOFF_TTL, Config, MAX_APP_PASSWORDS, Without};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{AppPassword, Capability, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, Subject, View};
+use symbolon_core::request::{Change, Refusal};
+use symbolon_core::state::{AppPassword, Capability, CutoffSubject, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, View};
 use symbolon_core::testkit;
 
 use crate::common::cluster::{Cluster, Write};
@@ -21,7 +21,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 
 pub fn add_ldap_app(cluster: &mut Cluster, id: &str) {
     let client = new_client(&json!({ "client_name": id, "ldap": true })).expect("a valid profile");
-    cluster.ask(0, CreateGiven(client, Given { id: Some(id.into()), ..Given::default() })).expect("a new app");
+    cluster
+        .ask(0, CreateClientWithOptions(client, ClientOptions { id: Some(id.into()), ..ClientOptions::default() }))
+        .expect("a new app");
 }
 
 fn plain(password: &str) -> Option<Password> {
@@ -43,8 +45,8 @@ fn cluster(nodes: usize) -> Cluster {
     cluster
 }
 
-fn sign_in(cluster: &mut Cluster, place: usize) -> Session {
-    let passed = cluster.ask(place, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
+fn sign_in(cluster: &mut Cluster, index: usize) -> Session {
+    let passed = cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
     passed.expect("her password").signed_in().expect("no second factor").session
 }
 
@@ -52,19 +54,19 @@ pub fn request(session: &Session, name: &str) -> CreateAppPassword {
     CreateAppPassword { session: session.clone(), client: "mail".into(), name: name.into(), lifetime: None }
 }
 
-fn create(cluster: &mut Cluster, place: usize) -> CreatedAppPassword {
-    let session = sign_in(cluster, place);
-    cluster.ask(place, request(&session, &format!("phone {place}"))).expect("a valid request")
+fn create(cluster: &mut Cluster, index: usize) -> CreatedAppPassword {
+    let session = sign_in(cluster, index);
+    cluster.ask(index, request(&session, &format!("phone {index}"))).expect("a valid request")
 }
 
-fn check(cluster: &Cluster, place: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
-    cluster.nodes[place].view.check_app_password("mail", "eva", password, cluster.now(place).wall)
+fn check(cluster: &Cluster, index: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
+    cluster.nodes[index].view.check_app_password("mail", "eva", password, cluster.now(index).wall)
 }
 
 /// The result when all cutoffs have expired.
-fn check_later(cluster: &Cluster, place: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
-    let later = cluster.now(place).wall.after(2 * CUTOFF_TTL);
-    let view = View { entries: ExpiringMap::new(later), ..View::clone(&cluster.nodes[place].view) };
+fn check_later(cluster: &Cluster, index: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
+    let later = cluster.now(index).wall.after(2 * CUTOFF_TTL);
+    let view = View { entries: ExpiringMap::new(later), ..View::clone(&cluster.nodes[index].view) };
     view.check_app_password("mail", "eva", password, later)
 }
 
@@ -90,7 +92,8 @@ fn add_authenticator(cluster: &mut Cluster) -> String {
     let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
     let code = totp::code(&secret, cluster.now(0).wall);
-    cluster.ask(0, NewAuthenticator { session, hidden: started.hidden, code }).expect("a valid code")[0].to_string()
+    cluster.ask(0, ConfirmAuthenticator { session, hidden: started.hidden, code }).expect("a valid code")[0]
+        .to_string()
 }
 
 type Ending = fn(&mut Cluster);
@@ -129,7 +132,7 @@ const ENDINGS: [(&str, Ending); 11] = [
         cluster.ask(0, DeleteClient { id: "mail".into() }).expect("it exists");
         add_ldap_app(cluster, "mail");
     }),
-    ("revoking everything", |cluster| drop(cluster.ask(0, EndEverything).expect("it cannot fail"))),
+    ("revoking everything", |cluster| drop(cluster.ask(0, RevokeEverything).expect("it cannot fail"))),
 ];
 
 #[test]
@@ -175,10 +178,10 @@ fn each_ending_is_permanent_and_reaches_a_password_that_is_created_concurrently(
         assert!(check_later(&cluster, 1, &concurrent.password).is_ok(), "{name}");
         cluster.split(0, 1, false);
         cluster.run_ms(20_000);
-        for (place, created) in [(0, &earlier), (1, &earlier), (0, &concurrent), (1, &concurrent)] {
-            assert!(check(&cluster, place, &created.password).is_err(), "{name}");
-            assert!(check_later(&cluster, place, &created.password).is_err(), "{name}");
-            assert!(cluster.nodes[place].view.app_passwords("eva").is_empty(), "{name}");
+        for (index, created) in [(0, &earlier), (1, &earlier), (0, &concurrent), (1, &concurrent)] {
+            assert!(check(&cluster, index, &created.password).is_err(), "{name}");
+            assert!(check_later(&cluster, index, &created.password).is_err(), "{name}");
+            assert!(cluster.nodes[index].view.app_passwords("eva").is_empty(), "{name}");
         }
     }
 }
@@ -204,7 +207,7 @@ fn revoking_one_password_or_denying_another_app_leaves_the_rest_valid() {
 fn cutoff_without_a_mark_is_made_permanent() {
     let mut cluster = cluster(1);
     let created = create(&mut cluster, 0);
-    cluster.ask(0, Write(vec![Change::cut_off(Subject::User("eva"))]));
+    cluster.ask(0, Write(vec![Change::cut_off(CutoffSubject::User("eva"))]));
     assert_eq!(check(&cluster, 0, &created.password), Err(AppPasswordDenial::Revoked));
     let session = sign_in(&mut cluster, 0);
     // Creating a password also removes revoked ones, so the test restores the first record.
@@ -224,9 +227,9 @@ fn accepting_a_backup_revokes_its_passwords() {
     let mut cluster = cluster(2);
     let created = create(&mut cluster, 0);
     cluster.run_ms(2_000);
-    (0..2).for_each(|place| cluster.kill(place));
+    (0..2).for_each(|index| cluster.kill(index));
     let meta = testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
-    let restored = meta.put_back(cluster.now(0).wall).expect("a meta row");
+    let restored = meta.mark_restored(cluster.now(0).wall).expect("a meta row");
     testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
     cluster.boot(0).expect("an intact disk");
     cluster.run_ms(40_000);
@@ -252,9 +255,11 @@ fn password_counts_as_the_factors_of_its_creation() {
 
     let code = add_authenticator(&mut cluster);
     let log_in = LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() };
-    let Ok(Passed::Half(Ticket(ticket))) = cluster.ask(0, log_in) else { panic!("she has a second factor") };
+    let Ok(FirstFactorResult::Half(Ticket(ticket))) = cluster.ask(0, log_in) else {
+        panic!("she has a second factor")
+    };
     let proof = FactorProof::Code(code.into());
-    let session = cluster.ask(0, ShowSecondFactor { ticket, proof }).expect("a recovery code").session;
+    let session = cluster.ask(0, VerifySecondFactor { ticket, proof }).expect("a recovery code").session;
     let weak = Session { amr: vec!["pwd".into()], ..session.clone() };
     assert_eq!(cluster.ask(0, request(&weak, "laptop")).err(), Some(AccountFault::SignInAgain));
     let double = cluster.ask(0, request(&session, "laptop")).expect("two factors");
@@ -271,7 +276,7 @@ fn why_reports_an_ldap_app_that_refuses_the_account_password() {
     let apps = ["mail".to_owned(), "calendar".to_owned(), cluster.create_client(0)];
     let needs = |cluster: &mut Cluster| {
         apps.clone().map(|client| {
-            cluster.ask(0, Why { user: "eva".into(), client }).expect("the app exists").needs_app_password
+            cluster.ask(0, ExplainAccess { user: "eva".into(), client }).expect("the app exists").needs_app_password
         })
     };
     assert_eq!(needs(&mut cluster), [false, false, false]);

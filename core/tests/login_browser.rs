@@ -1,12 +1,12 @@
-//! Sessions of people who ask to stay signed in: how long they last, and that they end like any other.
+//! Tests the lifetime and revocation of sessions whose users choose to stay signed in.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::admin::{EndSession, EndSessions};
-use symbolon_core::ask::at_once;
 use symbolon_core::config::{Config, TokenConfig, Without};
-use symbolon_core::login::{KeepInBrowser, LogIn, LoggedIn, OpenSession};
+use symbolon_core::login::{IssueBrowserSession, IssuedSession, LogIn, OpenSession};
+use symbolon_core::request::try_from_view;
 use symbolon_core::state::RESTRICTIONS;
 use symbolon_core::testkit::{PASSWORD, USER};
 
@@ -15,7 +15,7 @@ use crate::common::cluster::Cluster;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 
-/// Two nodes whose usual sessions last a minute, and those of people who stay an hour.
+/// Two nodes whose sessions last a minute, or an hour if the user stays signed in.
 fn cluster() -> Cluster {
     let mut cluster = Cluster::of(2);
     let (session_ttl, stay_ttl) = (Duration::from_millis(MINUTE_MS), Duration::from_millis(HOUR_MS));
@@ -26,20 +26,20 @@ fn cluster() -> Cluster {
     cluster
 }
 
-fn sign_in(cluster: &mut Cluster, stays: bool) -> LoggedIn {
+fn sign_in(cluster: &mut Cluster, stays: bool) -> IssuedSession {
     let passed = cluster.ask(0, LogIn { username: USER.into(), password: PASSWORD.to_owned().into() });
     let session = passed.expect("the password is right").signed_in().expect("there is no second factor").session;
-    cluster.ask(0, KeepInBrowser { session, stays }).expect("the node is ready")
+    cluster.ask(0, IssueBrowserSession { session, stays }).expect("the node is ready")
 }
 
-/// Whether the second node takes the cookie.
-fn opens(cluster: &Cluster, LoggedIn { cookie, .. }: &LoggedIn) -> bool {
+/// Whether the second node accepts the cookie.
+fn opens(cluster: &Cluster, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
     let (node, question) = (&cluster.nodes[1], OpenSession { cookie: cookie.clone() });
-    at_once(&question, &node.view, cluster.now(1), &node.crypto).is_some_and(|session| session.is_ok())
+    try_from_view(&question, &node.view, cluster.now(1), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 #[test]
-fn whoever_asks_to_stay_is_signed_in_longer_until_everything_of_theirs_is_ended() {
+fn stay_signed_in_extends_session_until_user_is_signed_out_everywhere() {
     let mut cluster = cluster();
     let (usual, staying) = (sign_in(&mut cluster, false), sign_in(&mut cluster, true));
     cluster.run_ms(HOUR_MS - MINUTE_MS);
@@ -64,14 +64,14 @@ fn a_session_that_was_ended_by_its_id_alone_stays_ended() {
 #[cfg(feature = "mutants")]
 #[test]
 fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
-    crate::common::noticed::notices(
+    crate::common::noticed::assert_catches(
         symbolon_core::mutants::Mutant::EndedSessionReturns,
         a_session_that_was_ended_by_its_id_alone_stays_ended,
     );
 }
 
 #[test]
-fn nobody_stays_while_a_member_has_an_older_build() {
+fn stay_signed_in_is_unavailable_with_an_older_member() {
     let mut cluster = cluster();
     cluster.kill(1);
     let without = Without { collections: RESTRICTIONS.map(|collection| collection.0).into(), ..Without::default() };

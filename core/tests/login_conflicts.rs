@@ -6,12 +6,12 @@ use std::sync::Arc;
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, ResetFactors};
-use symbolon_core::ask::{Context, Known, Outcome, Question};
 use symbolon_core::config::{CUTOFF_TTL, Config, Without};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
-use symbolon_core::state::{FactorResets, Member, View};
+use symbolon_core::request::{Context, Outcome, Question, WorkResults};
+use symbolon_core::state::{CollectionValue, FactorResets, View};
 
 use crate::common::cluster::Cluster;
 use crate::software_key::SoftwareKey;
@@ -48,43 +48,44 @@ fn partitioned<T>(
     result
 }
 
-fn edit(cluster: &mut Cluster, place: usize, profile: Value, password: Option<Password>) {
-    cluster.ask(place, EditUser { name: "eva".into(), profile, password }).expect("she exists");
+fn edit(cluster: &mut Cluster, index: usize, profile: Value, password: Option<Password>) {
+    cluster.ask(index, EditUser { name: "eva".into(), profile, password }).expect("she exists");
 }
 
 fn reset(cluster: &mut Cluster) {
     cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
 }
 
-fn log_in(cluster: &mut Cluster, place: usize, password: &str) -> Option<Passed> {
-    cluster.ask(place, LogIn { username: "eva".into(), password: password.to_owned().into() }).ok()
+fn log_in(cluster: &mut Cluster, index: usize, password: &str) -> Option<FirstFactorResult> {
+    cluster.ask(index, LogIn { username: "eva".into(), password: password.to_owned().into() }).ok()
 }
 
 /// Signs in with the password, and with this code if a second factor is required.
-fn sign_in(cluster: &mut Cluster, place: usize, code: &str) -> Option<Session> {
-    match log_in(cluster, place, LEAKED)? {
-        Passed::In(logged_in) => Some(logged_in.session),
-        Passed::Half(Ticket(ticket)) => {
+fn sign_in(cluster: &mut Cluster, index: usize, code: &str) -> Option<Session> {
+    match log_in(cluster, index, LEAKED)? {
+        FirstFactorResult::In(logged_in) => Some(logged_in.session),
+        FirstFactorResult::Half(Ticket(ticket)) => {
             let proof = FactorProof::Code(code.to_owned().into());
-            Some(cluster.ask(place, ShowSecondFactor { ticket, proof }).ok()?.session)
+            Some(cluster.ask(index, VerifySecondFactor { ticket, proof }).ok()?.session)
         }
     }
 }
 
 /// Sets up an authenticator app, and returns its secret and the new recovery codes.
-fn enrol(cluster: &mut Cluster, place: usize, code: &str) -> (Vec<u8>, Codes) {
-    let session = sign_in(cluster, place, code).expect("valid credentials");
-    let started = cluster.ask(place, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
+fn enrol(cluster: &mut Cluster, index: usize, code: &str) -> (Vec<u8>, PlainRecoveryCodes) {
+    let session = sign_in(cluster, index, code).expect("valid credentials");
+    let started = cluster.ask(index, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
-    let code = totp::code(&secret, cluster.now(place).wall);
-    let codes = cluster.ask(place, NewAuthenticator { session, hidden: started.hidden, code }).expect("a valid code");
+    let code = totp::code(&secret, cluster.now(index).wall);
+    let codes =
+        cluster.ask(index, ConfirmAuthenticator { session, hidden: started.hidden, code }).expect("a valid code");
     cluster.run_ms(31_000);
     (secret, codes)
 }
 
-fn accepts_app(cluster: &mut Cluster, place: usize, secret: &[u8]) -> bool {
-    let code = totp::code(secret, cluster.now(place).wall);
-    sign_in(cluster, place, &code).is_some_and(|session| session.amr.len() > 1)
+fn accepts_app(cluster: &mut Cluster, index: usize, secret: &[u8]) -> bool {
+    let code = totp::code(secret, cluster.now(index).wall);
+    sign_in(cluster, index, &code).is_some_and(|session| session.amr.len() > 1)
 }
 
 #[test]
@@ -96,8 +97,8 @@ fn neither_of_two_concurrent_passwords_works_until_a_new_one_is_set() {
         cluster.ask(1, ChangePassword { session, password: stolen.to_owned().into() }).expect("a fresh session");
     };
     partitioned(&mut cluster, |cluster| edit(cluster, 0, json!({}), plain(safe)), change);
-    for place in [0, 1] {
-        assert!([LEAKED, safe, stolen].iter().all(|password| log_in(&mut cluster, place, password).is_none()));
+    for index in [0, 1] {
+        assert!([LEAKED, safe, stolen].iter().all(|password| log_in(&mut cluster, index, password).is_none()));
     }
     edit(&mut cluster, 0, json!({}), plain(new));
     cluster.run_ms(2_000);
@@ -140,15 +141,16 @@ fn reset_invalidates_factors_that_were_written_concurrently() {
     partitioned(&mut cluster, reset, |cluster| {
         enrol(cluster, 1, &codes[0]);
         let session = sign_in(cluster, 1, &codes[1]).expect("this side still has the codes");
-        let answer = key.create(&cluster.ask(1, NewPasskey { session: session.clone() }).expect("a fresh session"));
+        let answer = key
+            .create(&cluster.ask(1, BeginPasskeyRegistration { session: session.clone() }).expect("a fresh session"));
         cluster.ask(1, AddPasskey { session, name: String::new(), answer }).expect("a valid answer");
     });
-    for place in [0, 1] {
-        let view = &cluster.nodes[place].view;
+    for index in [0, 1] {
+        let view = &cluster.nodes[index].view;
         assert!(!view.has_second_factor("eva") && view.passkeys("eva").is_empty());
         let browser = || "a browser".to_owned().into();
-        let answer = key.get(&cluster.ask(place, AskForPasskey { browser: browser() }).expect("a challenge"));
-        assert!(cluster.ask(place, LogInWithPasskey { browser: browser(), answer }).is_err());
+        let answer = key.get(&cluster.ask(index, BeginPasskeyLogin { browser: browser() }).expect("a challenge"));
+        assert!(cluster.ask(index, LogInWithPasskey { browser: browser(), answer }).is_err());
     }
 }
 
@@ -210,6 +212,6 @@ fn known_browser_cookie_ends_with_a_cutoff_and_stays_invalid_after_a_new_passwor
     edit(&mut cluster, 0, json!({}), plain("a new password"));
     let (node, now) = (&cluster.nodes[0], cluster.now(0));
     let without_cutoffs = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
-    let on = Context { state: &without_cutoffs, known: &Known::default(), now, crypto: &node.crypto };
+    let on = Context { state: &without_cutoffs, known: &WorkResults::default(), now, crypto: &node.crypto };
     assert!(matches!(second("eva").decide(&on), Outcome::Done { answer: false, .. }));
 }

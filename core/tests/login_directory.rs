@@ -1,40 +1,42 @@
-//! Sign-ins of people whose passwords are in a directory. The tests supply the directory's answers.
+//! Tests sign-ins of users whose passwords are in a directory. The tests supply the directory's responses.
 
 use std::sync::Arc;
 
 use serde_json::json;
-use symbolon_core::admin::Why;
-use symbolon_core::ask::{Attested, Change, Context, Inquiry, Known, Outcome, Question, Work, Worked};
+use symbolon_core::admin::ExplainAccess;
 use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
 #[cfg(feature = "mutants")]
 use symbolon_core::mutants::Mutant;
+use symbolon_core::request::{
+    Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Work, WorkResult, WorkResults,
+};
 use symbolon_core::state::{
-    AppRule, CellId, Credential, DenialReason, Group, Member, Membership, Profile, Sub, status,
+    AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, Sub, status,
 };
 
 #[cfg(feature = "mutants")]
-use crate::common::noticed::notices;
+use crate::common::noticed::assert_catches;
 use crate::oauth_fixture::*;
 use crate::software_key::SoftwareKey;
 
 const EVA: Sub = Sub([7; 16]);
 
-struct Play {
+struct Fixture {
     world: World,
-    says: Attested,
+    says: DirectoryResponse,
     /// Names that the directory was asked about.
     asked: Vec<String>,
 }
 
-fn ada(groups: &[&str]) -> Attested {
+fn ada(groups: &[&str]) -> DirectoryResponse {
     let claims = json!({ "preferred_username": "ada", "name": "Ada", "groups": groups });
-    Attested::Person { subject: "id of ada".into(), claims: claims.as_object().expect("an object").clone() }
+    DirectoryResponse::Person { subject: "id of ada".into(), claims: claims.as_object().expect("an object").clone() }
 }
 
-impl Play {
+impl Fixture {
     /// eva has a password here, and ada has one in the directory.
-    fn new() -> Play {
+    fn new() -> Fixture {
         let mut world = World::new();
         let directory = Upstream {
             name: "directory".into(),
@@ -49,29 +51,31 @@ impl Play {
         world.put("eva", &Profile::default());
         world.put("eva", &EVA);
         world.put("eva", &Credential { password: "eva's".into(), changed: NOW, sub: None, by_link: None });
-        Play { world, says: ada(&["it"]), asked: Vec::new() }
+        Fixture { world, says: ada(&["it"]), asked: Vec::new() }
     }
 
     fn decide<Q: Question>(&mut self, question: &Q) -> Q::Answer {
-        let mut known = Known::default();
+        let mut known = WorkResults::default();
         for _ in 0..9 {
             let (state, crypto) = (&self.world.view, &self.world.crypto);
             match question.decide(&Context { state, known: &known, now: self.world.reading(), crypto }) {
                 Outcome::Done { answer, changes } => {
-                    self.carry_out(changes);
+                    self.apply(changes);
                     return answer;
                 }
-                Outcome::Missing(wanted, answer) if known.is_nowhere(&wanted) => return answer,
-                Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
+                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,
+                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
                 Outcome::Work(Work::AskDirectory(inquiry)) => {
                     self.asked.push(match inquiry {
-                        Inquiry::Password { username, .. } | Inquiry::Named { username } => username,
-                        Inquiry::Person { subject: name } | Inquiry::Principal { principal: name } => name,
+                        DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => username,
+                        DirectoryQuery::Person { subject: name } | DirectoryQuery::Principal { principal: name } => {
+                            name
+                        }
                     });
-                    known.learn(Worked::Attested(self.says.clone()));
+                    known.learn(WorkResult::Attested(self.says.clone()));
                 }
                 Outcome::Work(Work::VerifyPassword { password, hash }) => {
-                    known.learn(Worked::Verified { matches: *password == hash, hash });
+                    known.learn(WorkResult::Verified { matches: *password == hash, hash });
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
@@ -79,7 +83,7 @@ impl Play {
         panic!("it never ends")
     }
 
-    fn carry_out(&mut self, changes: Vec<Change>) {
+    fn apply(&mut self, changes: Vec<Change>) {
         for change in changes {
             match change {
                 Change::Put(CellId { collection, id }, value) => self.world.put_value(collection, &id, value),
@@ -95,15 +99,15 @@ impl Play {
     fn log_in(&mut self, username: &str, password: &str) -> Result<Session, LoginFault> {
         let question = LogIn { username: username.into(), password: password.to_owned().into() };
         self.decide(&question).map(|passed| match passed {
-            Passed::In(logged_in) => logged_in.session,
-            Passed::Half(ticket) => panic!("{ticket:?}"),
+            FirstFactorResult::In(logged_in) => logged_in.session,
+            FirstFactorResult::Half(ticket) => panic!("{ticket:?}"),
         })
     }
 }
 
 #[test]
-fn somebody_of_the_directory_becomes_a_user_like_others() {
-    let mut play = Play::new();
+fn directory_sign_in_creates_an_ordinary_user() {
+    let mut play = Fixture::new();
     let first = play.log_in("ada", "hers").expect("the directory knows her");
     assert_eq!((first.user.as_str(), first.amr.as_slice()), ("ada", &["pwd".to_owned()][..]));
     assert!(play.world.view.is_admin("ada"));
@@ -118,8 +122,8 @@ fn somebody_of_the_directory_becomes_a_user_like_others() {
 }
 
 #[test]
-fn the_directory_is_asked_only_about_its_own_people() {
-    let mut play = Play::new();
+fn directory_is_not_queried_for_local_users() {
+    let mut play = Fixture::new();
     play.log_in("eva", "eva's").expect("she has a password here");
     play.log_in("eva", "hers").expect_err("it is wrong");
     play.world.put_value(status::USERS, "eva", status::denied());
@@ -128,24 +132,24 @@ fn the_directory_is_asked_only_about_its_own_people() {
     play.log_in("", "hers").expect_err("no name is none");
     assert_eq!(play.asked, [""; 0]);
 
-    play.says = Attested::Nobody;
+    play.says = DirectoryResponse::Nobody;
     assert_eq!(play.log_in("ada", "wrong").expect_err("it is wrong"), LoginFault::BadCredentials);
-    play.says = Attested::Silent;
+    play.says = DirectoryResponse::Silent;
     assert_eq!(play.log_in("ada", "hers").expect_err("nobody can tell"), LoginFault::DirectorySilent);
     assert_eq!(play.asked, ["ada"; 2]);
 }
 
 #[test]
-fn a_name_of_the_directory_makes_nobody_an_existing_user() {
-    let mut play = Play::new();
+fn directory_account_cannot_take_over_user_with_same_name() {
+    let mut play = Fixture::new();
     play.world.put("ada", &Profile::default());
     play.world.put("ada", &EVA);
     assert_eq!(play.log_in("ada", "hers").expect("she is somebody else").user, "ada-2");
 }
 
 #[test]
-fn a_password_in_the_directory_is_changed_there_until_an_administrator_gives_one_here() {
-    let mut play = Play::new();
+fn directory_manages_password_until_administrator_sets_a_local_one() {
+    let mut play = Fixture::new();
     let session = play.log_in("ada", "hers").expect("the directory knows her");
     let ada = session.sub;
     let change = ChangePassword { session, password: "a long password".to_owned().into() };
@@ -167,27 +171,28 @@ fn a_password_in_the_directory_is_changed_there_until_an_administrator_gives_one
 }
 
 #[test]
-fn whoever_left_the_directory_stays_out_on_every_way_in() {
-    let mut play = Play::new();
+fn removed_directory_user_is_denied_by_every_sign_in_method() {
+    let mut play = Fixture::new();
     let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
     Arc::make_mut(&mut play.world.view.config).upstreams = vec![work];
     let session = play.log_in("ada", "hers").expect("the directory knows her");
     let mut key = SoftwareKey::new(7, "id.example");
-    let options = play.decide(&NewPasskey { session: session.clone() }).expect("she has just signed in");
+    let options =
+        play.decide(&BeginPasskeyRegistration { session: session.clone() }).expect("she has just signed in");
     let new = AddPasskey { session: session.clone(), name: "Laptop".into(), answer: key.create(&options) };
     play.decide(&new).expect("it is hers");
-    let at_work = Vouched {
+    let at_work = ExternalIdentity {
         upstream: "work".into(),
         subject: "1".into(),
         claims: json!({}).as_object().expect("an object").clone(),
         authenticated: None,
     };
-    play.decide(&TieUpstream { who: at_work.clone(), session }).expect("it is hers");
+    play.decide(&LinkUpstream { who: at_work.clone(), session }).expect("it is hers");
 
-    let mut come = |says: &Attested| {
+    let mut come = |says: &DirectoryResponse| {
         play.says = says.clone();
         let browser = || "a browser".to_owned().into();
-        let options = play.decide(&AskForPasskey { browser: browser() }).expect("the issuer has a name");
+        let options = play.decide(&BeginPasskeyLogin { browser: browser() }).expect("the issuer has a name");
         let by_key = play.decide(&LogInWithPasskey { browser: browser(), answer: key.get(&options) });
         let from_work = play.decide(&LogInFromUpstream(at_work.clone()));
         (by_key.map(|_| play.world.view.is_admin("ada")), from_work.map(|_| play.world.view.is_admin("ada")))
@@ -198,17 +203,17 @@ fn whoever_left_the_directory_stays_out_on_every_way_in() {
         Err(LoginFault::Passkey("its owner's directory account is disabled or no longer exists")),
         Err(UpstreamFault::Gone),
     );
-    assert_eq!(come(&Attested::Nobody), gone);
-    let other = Attested::Person { subject: "somebody else".into(), claims: serde_json::Map::new() };
+    assert_eq!(come(&DirectoryResponse::Nobody), gone);
+    let other = DirectoryResponse::Person { subject: "somebody else".into(), claims: serde_json::Map::new() };
     assert_eq!(come(&other), gone);
     let silent = (Err(LoginFault::DirectorySilent), Err(UpstreamFault::NotReady));
-    assert_eq!(come(&Attested::Silent), silent);
+    assert_eq!(come(&DirectoryResponse::Silent), silent);
     assert_eq!(play.asked[1..], ["id of ada"; 10]);
 }
 
 #[test]
-fn one_address_may_lead_to_somebody_here_and_to_the_directory() {
-    let mut play = Play::new();
+fn email_address_may_match_both_local_and_directory_user() {
+    let mut play = Fixture::new();
     let profile = Profile { email: Some("Eva@example.org".into()), email_verified: Some(true), ..Profile::default() };
     play.world.put("eva", &profile);
     assert_eq!(play.log_in("eva@example.org ", "eva's").expect("it is her password here").user, "eva");
@@ -220,15 +225,15 @@ fn one_address_may_lead_to_somebody_here_and_to_the_directory() {
 }
 
 /// The directory's answer for ada, with groups that keep their directory names on this server.
-fn ada_in(groups: &[&str]) -> Attested {
-    let claims = json!({ "preferred_username": "ada", Vouched::OWN_GROUPS: groups });
-    Attested::Person { subject: "id of ada".into(), claims: claims.as_object().expect("an object").clone() }
+fn ada_in(groups: &[&str]) -> DirectoryResponse {
+    let claims = json!({ "preferred_username": "ada", ExternalIdentity::OWN_GROUPS: groups });
+    DirectoryResponse::Person { subject: "id of ada".into(), claims: claims.as_object().expect("an object").clone() }
 }
 
 #[test]
-fn groups_of_the_directory_keep_their_names_and_take_away_only_what_they_gave() {
-    let mut play = Play::new();
-    let come = |play: &mut Play, groups: &[&str]| {
+fn directory_groups_keep_their_names_and_preserve_manual_memberships() {
+    let mut play = Fixture::new();
+    let come = |play: &mut Fixture, groups: &[&str]| {
         play.says = ada_in(groups);
         play.log_in("ada", "hers").expect("the directory knows her");
         play.world.view.groups_of("ada").map(str::to_owned).collect::<Vec<_>>()
@@ -252,8 +257,8 @@ fn groups_of_the_directory_keep_their_names_and_take_away_only_what_they_gave() 
 }
 
 #[test]
-fn the_groups_of_the_directory_count_for_whom_it_meant() {
-    let mut play = Play::new();
+fn directory_groups_apply_only_to_directory_accounts() {
+    let mut play = Fixture::new();
     play.says = ada_in(&["Wiki"]);
     play.log_in("ada", "hers").expect("the directory knows her");
     // The directory's claims have no effect when another provider sends them.
@@ -264,22 +269,21 @@ fn the_groups_of_the_directory_count_for_whom_it_meant() {
         ..Upstream::default()
     };
     Arc::make_mut(&mut play.world.view.config).upstreams = vec![work];
-    let claims =
-        json!({ Vouched::OWN_GROUPS: ["Wiki"], Vouched::STAYS_OUT: "has_ended", "preferred_username": "mallory" });
+    let claims = json!({ ExternalIdentity::OWN_GROUPS: ["Wiki"], ExternalIdentity::DENIAL_CLAIM: "has_ended", "preferred_username": "mallory" });
     let claims = claims.as_object().expect("an object").clone();
-    let who = Vouched { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
+    let who = ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
     let passed = play.decide(&LogInFromUpstream(who)).expect("the provider vouches for him");
     let user = passed.signed_in().expect("no second factor").session.user;
     assert_eq!(play.world.view.groups_of(&user).count(), 0);
 }
 
 #[test]
-fn whoever_has_the_right_password_and_stays_out_becomes_nobody() {
-    for why in [Vouched::MUST_CHANGE, Vouched::HAS_ENDED, "something newer"] {
-        let mut play = Play::new();
-        let claims = json!({ Vouched::STAYS_OUT: why, "preferred_username": "ada" });
+fn denied_sign_in_with_correct_password_creates_no_user() {
+    for why in [ExternalIdentity::MUST_CHANGE, ExternalIdentity::HAS_ENDED, "something newer"] {
+        let mut play = Fixture::new();
+        let claims = json!({ ExternalIdentity::DENIAL_CLAIM: why, "preferred_username": "ada" });
         let claims = claims.as_object().expect("an object").clone();
-        play.says = Attested::Person { subject: "id of ada".into(), claims };
+        play.says = DirectoryResponse::Person { subject: "id of ada".into(), claims };
         play.log_in("ada", "hers").expect_err(why);
         assert!(play.world.view.user("ada").is_none(), "{why}");
     }
@@ -288,34 +292,35 @@ fn whoever_has_the_right_password_and_stays_out_becomes_nobody() {
 #[cfg(feature = "mutants")]
 #[test]
 fn a_mutant_whose_directory_takes_away_all_groups_is_caught() {
-    notices(Mutant::DirectoryTakesAll, groups_of_the_directory_keep_their_names_and_take_away_only_what_they_gave);
+    assert_catches(Mutant::DirectoryTakesAll, directory_groups_keep_their_names_and_preserve_manual_memberships);
 }
 
 #[test]
 fn why_predicts_the_next_sign_in_of_a_directory_user() {
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     play.world.put("app", &AppRule { groups: Some(["admins".to_owned()].into()), ..AppRule::default() });
     let member = play.says.clone();
     for (entry, reason) in [
         (member.clone(), None),
         (ada(&["cooks"]), Some("in_no_group")),
         (member, None),
-        (Attested::Silent, Some("directory_silent")),
-        (Attested::Nobody, Some("ended_in_directory")),
+        (DirectoryResponse::Silent, Some("directory_silent")),
+        (DirectoryResponse::Nobody, Some("ended_in_directory")),
     ] {
         play.says = entry;
-        let verdict = play.decide(&Why { user: "ada".into(), client: "app".into() }).expect("the app exists");
+        let verdict =
+            play.decide(&ExplainAccess { user: "ada".into(), client: "app".into() }).expect("the app exists");
         let is_admitted = play.log_in("ada", "lovelace").is_ok_and(|it| it.may_use(&play.world.view, "app").is_ok());
         assert_eq!((verdict.reason(), is_admitted), (reason, reason.is_none()));
     }
 }
 
 #[test]
-fn why_asks_the_directory_about_people_who_never_came() {
-    let mut play = Play::new();
+fn access_explanation_queries_directory_for_unknown_users() {
+    let mut play = Fixture::new();
     let only = |group: &str| AppRule { groups: Some([group.to_owned()].into()), ..AppRule::default() };
-    let why = |play: &mut Play, user: &str| {
-        play.decide(&Why { user: user.into(), client: "app".into() }).expect("there is such an app").barred
+    let why = |play: &mut Fixture, user: &str| {
+        play.decide(&ExplainAccess { user: user.into(), client: "app".into() }).expect("there is such an app").barred
     };
     assert_eq!(why(&mut play, "ada"), None);
     play.world.put("app", &only("admins"));
@@ -323,12 +328,13 @@ fn why_asks_the_directory_about_people_who_never_came() {
     play.says = ada(&["cooks"]);
     let barred = why(&mut play, "ada").expect("she would be in no such group");
     assert_eq!(barred, DenialReason::InNoGroup(["admins".to_owned()].into()));
-    let ended = json!({ Vouched::STAYS_OUT: Vouched::HAS_ENDED });
-    let ended = Attested::Person { subject: "id of ada".into(), claims: ended.as_object().expect("it is").clone() };
+    let ended = json!({ ExternalIdentity::DENIAL_CLAIM: ExternalIdentity::HAS_ENDED });
+    let ended =
+        DirectoryResponse::Person { subject: "id of ada".into(), claims: ended.as_object().expect("it is").clone() };
     for (says, barred) in [
         (ended, DenialReason::Ended),
-        (Attested::Nobody, DenialReason::Unknown),
-        (Attested::Silent, DenialReason::DirectorySilent),
+        (DirectoryResponse::Nobody, DenialReason::Unknown),
+        (DirectoryResponse::Silent, DenialReason::DirectorySilent),
     ] {
         play.says = says;
         assert_eq!(why(&mut play, "ada"), Some(barred));
@@ -339,23 +345,26 @@ fn why_asks_the_directory_about_people_who_never_came() {
 }
 
 #[test]
-fn the_directory_says_whether_the_account_of_a_user_has_ended() {
-    let mut play = Play::new();
+fn directory_reports_whether_an_account_is_inactive() {
+    let mut play = Fixture::new();
     play.log_in("ada", "hers").expect("the directory knows her");
-    let ended = json!({ Vouched::STAYS_OUT: Vouched::HAS_ENDED });
-    let ended = Attested::Person { subject: "id of ada".into(), claims: ended.as_object().expect("it is").clone() };
-    for (says, has_ended) in [(ada(&[]), false), (ended, true), (Attested::Nobody, true), (Attested::Silent, false)] {
+    let ended = json!({ ExternalIdentity::DENIAL_CLAIM: ExternalIdentity::HAS_ENDED });
+    let ended =
+        DirectoryResponse::Person { subject: "id of ada".into(), claims: ended.as_object().expect("it is").clone() };
+    for (says, has_ended) in
+        [(ada(&[]), false), (ended, true), (DirectoryResponse::Nobody, true), (DirectoryResponse::Silent, false)]
+    {
         play.says = says;
-        assert_eq!(play.decide(&HasEnded { user: "ada".into() }), has_ended, "{:?}", play.says);
+        assert_eq!(play.decide(&IsDirectoryAccountInactive { user: "ada".into() }), has_ended, "{:?}", play.says);
     }
     let asked = play.asked.len();
-    assert!(!play.decide(&HasEnded { user: "eva".into() }));
+    assert!(!play.decide(&IsDirectoryAccountInactive { user: "eva".into() }));
     assert_eq!(play.asked.len(), asked, "her password is here");
 }
 
 #[test]
 fn directory_group_that_becomes_a_role_group_keeps_its_members_but_gains_none() {
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     play.says = ada_in(&["ops"]);
     play.log_in("ada", "hers").expect("the directory knows her");
     Arc::make_mut(&mut play.world.view.config).admin_group = "ops".into();

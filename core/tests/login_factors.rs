@@ -1,15 +1,15 @@
-//! Second factors and passkeys, as people use them on a cluster: each step may go to another node.
+//! Tests second factors and passkeys on a cluster, where each step may reach a different node.
 
 use std::sync::Arc;
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::Value;
 use symbolon_core::admin::{AddUser, DeleteUser, EndSessions, Password, ResetFactors};
-use symbolon_core::ask::at_once;
 use symbolon_core::crypto::{JwsAlgorithm, JwsKeys};
 use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
+use symbolon_core::request::try_from_view;
 use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
@@ -39,48 +39,49 @@ fn two_nodes() -> Cluster {
     cluster
 }
 
-fn password(cluster: &mut Cluster, place: usize, user: &str) -> Passed {
-    cluster.ask(place, LogIn { username: user.into(), password: typed("secret") }).expect("the password is right")
+fn password(cluster: &mut Cluster, index: usize, user: &str) -> FirstFactorResult {
+    cluster.ask(index, LogIn { username: user.into(), password: typed("secret") }).expect("the password is right")
 }
 
-fn sign_in(cluster: &mut Cluster, place: usize, user: &str) -> Session {
-    password(cluster, place, user).signed_in().expect("no second factor is asked for").session
+fn sign_in(cluster: &mut Cluster, index: usize, user: &str) -> Session {
+    password(cluster, index, user).signed_in().expect("no second factor is asked for").session
 }
 
-fn half(cluster: &mut Cluster, place: usize, user: &str) -> Zeroizing<String> {
-    match password(cluster, place, user) {
-        Passed::Half(ticket) => ticket.0,
-        Passed::In(_) => panic!("the password alone is enough"),
+fn pending_ticket(cluster: &mut Cluster, index: usize, user: &str) -> Zeroizing<String> {
+    match password(cluster, index, user) {
+        FirstFactorResult::Half(ticket) => ticket.0,
+        FirstFactorResult::In(_) => panic!("the password alone is enough"),
     }
 }
 
-fn show(cluster: &mut Cluster, place: usize, ticket: &str, code: &str) -> Result<LoggedIn, LoginFault> {
-    cluster.ask(place, ShowSecondFactor { ticket: typed(ticket), proof: FactorProof::Code(typed(code)) })
+fn submit_code(cluster: &mut Cluster, index: usize, ticket: &str, code: &str) -> Result<IssuedSession, LoginFault> {
+    cluster.ask(index, VerifySecondFactor { ticket: typed(ticket), proof: FactorProof::Code(typed(code)) })
 }
 
-fn is_open(cluster: &Cluster, place: usize, cookie: &str) -> bool {
-    let node = &cluster.nodes[place];
+fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
+    let node = &cluster.nodes[index];
     let question = OpenSession { cookie: typed(cookie) };
-    at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|session| session.is_ok())
+    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 /// A phone with an authenticator app.
-struct App(Vec<u8>);
+struct TotpApp(Vec<u8>);
 
-impl App {
-    fn code(&self, cluster: &Cluster, place: usize) -> String {
-        totp::code(&self.0, cluster.now(place).wall)
+impl TotpApp {
+    fn code(&self, cluster: &Cluster, index: usize) -> String {
+        totp::code(&self.0, cluster.now(index).wall)
     }
 }
 
 /// The user sets an app up, and gets recovery codes.
-fn set_up(cluster: &mut Cluster, place: usize, session: &Session) -> (App, Codes) {
-    let started = cluster.ask(place, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
-    let app = App(BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32"));
+fn set_up(cluster: &mut Cluster, index: usize, session: &Session) -> (TotpApp, PlainRecoveryCodes) {
+    let started = cluster.ask(index, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
+    let app = TotpApp(BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32"));
     assert!(started.address.contains(&format!("secret={}&issuer={SITE}", *started.secret)));
-    let confirm = |code: String| NewAuthenticator { session: session.clone(), hidden: started.hidden.clone(), code };
-    assert_eq!(cluster.ask(place, confirm("000000".into())), Err(LoginFault::WrongCode.into()));
-    let codes = cluster.ask(place, confirm(app.code(cluster, place))).expect("the app shows the right code");
+    let confirm =
+        |code: String| ConfirmAuthenticator { session: session.clone(), hidden: started.hidden.clone(), code };
+    assert_eq!(cluster.ask(index, confirm("000000".into())), Err(LoginFault::WrongCode.into()));
+    let codes = cluster.ask(index, confirm(app.code(cluster, index))).expect("the app shows the right code");
     cluster.run_ms(40_000);
     (app, codes)
 }
@@ -96,73 +97,77 @@ fn codes_are_those_of_rfc_6238() {
         (2_000_000_000, 69_279_037),
         (20_000_000_000, 65_353_130),
     ] {
-        assert_eq!(totp::number(secret, unix_s / totp::STEP_S) % 100_000_000, expected, "at {unix_s}");
+        assert_eq!(totp::hotp_value(secret, unix_s / totp::STEP_S) % 100_000_000, expected, "at {unix_s}");
     }
     assert_eq!(totp::code(secret, symbolon_core::time::Wall(1_111_111_109_000)), "081804");
 }
 
 #[test]
-fn a_password_is_half_the_way_and_any_node_takes_the_other_half() {
+fn any_node_accepts_second_factor_after_password() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
     let (app, codes) = set_up(&mut cluster, 0, &session);
     assert_eq!(codes.len(), 8);
 
-    let ticket = half(&mut cluster, 0, "eva");
+    let ticket = pending_ticket(&mut cluster, 0, "eva");
     let awaited = cluster.ask(1, ReadTicket { ticket: ticket.clone() }).expect("a ticket");
-    assert_eq!(awaited, Awaited { user: "eva".into(), has_app: true, has_passkey: false });
+    assert_eq!(awaited, SecondFactorOptions { user: "eva".into(), has_app: true, has_passkey: false });
     let code = app.code(&cluster, 1);
     let wrong = format!("{:06}", (code.parse::<u32>().expect("digits") + 1) % 1_000_000);
-    assert_eq!(show(&mut cluster, 1, &ticket, &wrong).err(), Some(LoginFault::WrongCode));
-    let opened = show(&mut cluster, 1, &ticket, &code).expect("the code is right");
+    assert_eq!(submit_code(&mut cluster, 1, &ticket, &wrong).err(), Some(LoginFault::WrongCode));
+    let opened = submit_code(&mut cluster, 1, &ticket, &code).expect("the code is right");
     assert_eq!(opened.session.amr, ["pwd", "otp", "mfa"]);
     cluster.run_ms(100);
     assert!(is_open(&cluster, 0, &opened.cookie));
 
     // A code works only once, even across nodes. Another user's code never works.
-    for place in [1, 0] {
-        assert_eq!(show(&mut cluster, place, &ticket, &code).err(), Some(LoginFault::WrongCode), "on node {place}");
+    for index in [1, 0] {
+        assert_eq!(
+            submit_code(&mut cluster, index, &ticket, &code).err(),
+            Some(LoginFault::WrongCode),
+            "on node {index}"
+        );
     }
     let adam = sign_in(&mut cluster, 0, "adam");
     let (adams, _) = set_up(&mut cluster, 0, &adam);
-    let (evas, code) = (half(&mut cluster, 0, "eva"), adams.code(&cluster, 0));
-    assert_eq!(show(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::WrongCode));
+    let (evas, code) = (pending_ticket(&mut cluster, 0, "eva"), adams.code(&cluster, 0));
+    assert_eq!(submit_code(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::WrongCode));
 
     // Tickets expire, and nothing else counts as one: neither a session nor a ticket of another cluster.
     cluster.run_ms(5 * 60_000);
     let code = app.code(&cluster, 0);
-    assert_eq!(show(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::TooLate));
-    assert_eq!(show(&mut cluster, 0, &opened.cookie, &code).err(), Some(LoginFault::TooLate));
-    assert_eq!(show(&mut cluster, 0, "", &code).err(), Some(LoginFault::TooLate));
+    assert_eq!(submit_code(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::TooLate));
+    assert_eq!(submit_code(&mut cluster, 0, &opened.cookie, &code).err(), Some(LoginFault::TooLate));
+    assert_eq!(submit_code(&mut cluster, 0, "", &code).err(), Some(LoginFault::TooLate));
 }
 
 #[test]
-fn a_recovery_code_works_once_also_where_nodes_cannot_talk() {
+fn recovery_codes_stay_used_after_a_partition() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
     let (_, codes) = set_up(&mut cluster, 0, &session);
-    let ticket = half(&mut cluster, 0, "eva");
-    assert!(show(&mut cluster, 0, &ticket, &codes[0].to_uppercase()).is_ok(), "however it is typed");
+    let ticket = pending_ticket(&mut cluster, 0, "eva");
+    assert!(submit_code(&mut cluster, 0, &ticket, &codes[0].to_uppercase()).is_ok(), "however it is typed");
     cluster.run_ms(1_000);
-    assert_eq!(show(&mut cluster, 1, &ticket, &codes[0]).err(), Some(LoginFault::WrongCode));
+    assert_eq!(submit_code(&mut cluster, 1, &ticket, &codes[0]).err(), Some(LoginFault::WrongCode));
 
     // Each side of a partition uses a different code. After healing, both codes are used up on both sides.
     cluster.split(0, 1, true);
-    assert!(show(&mut cluster, 0, &ticket, &codes[1]).is_ok());
-    assert!(show(&mut cluster, 1, &ticket, &codes[2]).is_ok());
+    assert!(submit_code(&mut cluster, 0, &ticket, &codes[1]).is_ok());
+    assert!(submit_code(&mut cluster, 1, &ticket, &codes[2]).is_ok());
     cluster.split(0, 1, false);
     cluster.run_ms(40_000);
-    for place in [0, 1] {
-        assert_eq!(cluster.nodes[place].view.recovery_codes("eva").expect("some are left").len(), 5);
+    for index in [0, 1] {
+        assert_eq!(cluster.nodes[index].view.recovery_codes("eva").expect("some are left").len(), 5);
         for used in &codes[1..3] {
-            assert_eq!(show(&mut cluster, place, &ticket, used).err(), Some(LoginFault::WrongCode));
+            assert_eq!(submit_code(&mut cluster, index, &ticket, used).err(), Some(LoginFault::WrongCode));
         }
     }
-    assert!(show(&mut cluster, 1, &ticket, &codes[3]).is_ok());
+    assert!(submit_code(&mut cluster, 1, &ticket, &codes[3]).is_ok());
 }
 
 #[test]
-fn a_change_ends_everything_but_the_browser_that_made_it() {
+fn factor_change_revokes_all_but_the_current_session() {
     let mut cluster = two_nodes();
     let elsewhere = password(&mut cluster, 1, "eva").signed_in().expect("no second factor").cookie;
     let session = sign_in(&mut cluster, 0, "eva");
@@ -172,8 +177,8 @@ fn a_change_ends_everything_but_the_browser_that_made_it() {
     assert!(is_open(&cluster, 0, &goes_on.cookie) && is_open(&cluster, 1, &goes_on.cookie));
     assert_eq!(goes_on.session.authenticated, session.authenticated, "it is no new sign-in");
 
-    // The session from before is no good for a further change; nor is one without the second factor, or an old one.
-    let change = |session: &Session| StopSecondFactor { session: session.clone() };
+    // A further change is rejected with the former session, one without the second factor, or an old one.
+    let change = |session: &Session| DisableSecondFactor { session: session.clone() };
     assert_eq!(cluster.ask(0, change(&session)), Err(AccountFault::SignInAgain));
     assert_eq!(cluster.ask(0, change(&goes_on.session)), Err(AccountFault::SignInAgain), "it was made by a password");
     cluster.ask(1, EndSessions { user: "eva".into() }).expect("a user");
@@ -188,22 +193,22 @@ fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
         let mut cluster = two_nodes();
         let session = sign_in(&mut cluster, 0, "eva");
         let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).unwrap();
-        let code = App(BASE32_NOPAD.decode(started.secret.as_bytes()).unwrap()).code(&cluster, 0);
+        let code = TotpApp(BASE32_NOPAD.decode(started.secret.as_bytes()).unwrap()).code(&cluster, 0);
         let call =
-            cluster.begin(0, NewAuthenticator { session: session.clone(), hidden: started.hidden, code }, None);
+            cluster.begin(0, ConfirmAuthenticator { session: session.clone(), hidden: started.hidden, code }, None);
         cluster.run_ms(1_000);
         let (_, receipt) = cluster.answers.remove(&call).unwrap();
         if is_revoked {
             cluster.ask(0, EndSessions { user: "eva".into() }).unwrap();
         }
-        let cookie = cluster.ask(0, ContinueAfter { session, receipt }).unwrap().cookie;
+        let cookie = cluster.ask(0, ReissueSession { session, receipt }).unwrap().cookie;
         cluster.run_ms(1_000);
         assert_eq!([0, 1].map(|node| is_open(&cluster, node, &cookie)), [!is_revoked; 2]);
     }
 }
 
 #[test]
-fn changes_take_a_full_sign_in_of_the_last_minutes() {
+fn factor_changes_require_a_recent_full_sign_in() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
     let new =
@@ -229,9 +234,9 @@ fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
         set_up(&mut cluster, 0, &session);
     }
     let cookie = cluster.ask(0, TrustBrowser { user: "eva".into() }).expect("there is a wrapping key");
-    let shown = |cluster: &mut Cluster, place, user| {
-        let ticket = half(cluster, place, user);
-        cluster.ask(place, ShowSecondFactor { ticket, proof: FactorProof::TrustedBrowser(cookie.clone()) })
+    let shown = |cluster: &mut Cluster, index, user| {
+        let ticket = pending_ticket(cluster, index, user);
+        cluster.ask(index, VerifySecondFactor { ticket, proof: FactorProof::TrustedBrowser(cookie.clone()) })
     };
     assert_eq!(shown(&mut cluster, 1, "eva").expect("trusted").session.amr, ["pwd"]);
     assert_eq!(shown(&mut cluster, 1, "adam").err(), Some(LoginFault::WrongCode));
@@ -241,19 +246,24 @@ fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
 }
 
 /// Eva adds a passkey.
-fn add(cluster: &mut Cluster, place: usize, session: &Session, key: &mut SoftwareKey) -> Result<(), AccountFault> {
-    let options = cluster.ask(place, NewPasskey { session: session.clone() })?;
+fn add(cluster: &mut Cluster, index: usize, session: &Session, key: &mut SoftwareKey) -> Result<(), AccountFault> {
+    let options = cluster.ask(index, BeginPasskeyRegistration { session: session.clone() })?;
     let answer = key.create(&options);
-    cluster.ask(place, AddPasskey { session: session.clone(), name: "Laptop".into(), answer })
+    cluster.ask(index, AddPasskey { session: session.clone(), name: "Laptop".into(), answer })
 }
 
-fn ask(cluster: &mut Cluster, place: usize, browser: &str) -> Value {
-    cluster.ask(place, AskForPasskey { browser: typed(browser) }).expect("the issuer has a name")
+fn ask(cluster: &mut Cluster, index: usize, browser: &str) -> Value {
+    cluster.ask(index, BeginPasskeyLogin { browser: typed(browser) }).expect("the issuer has a name")
 }
 
-fn use_key(cluster: &mut Cluster, place: usize, browser: &str, key: &SoftwareKey) -> Result<LoggedIn, LoginFault> {
-    let options = ask(cluster, place, browser);
-    cluster.ask(1 - place, LogInWithPasskey { browser: typed(browser), answer: key.get(&options) })
+fn use_key(
+    cluster: &mut Cluster,
+    index: usize,
+    browser: &str,
+    key: &SoftwareKey,
+) -> Result<IssuedSession, LoginFault> {
+    let options = ask(cluster, index, browser);
+    cluster.ask(1 - index, LogInWithPasskey { browser: typed(browser), answer: key.get(&options) })
 }
 
 #[test]
@@ -272,8 +282,8 @@ fn a_passkey_signs_its_owner_in() {
 
     // A passkey's answer is valid once, for the browser that got the challenge, within five minutes.
     let options = ask(&mut cluster, 0, "a browser");
-    let refused = |cluster: &mut Cluster, place, browser: &str, key: &SoftwareKey, options: &Value, why: &str| {
-        let answered = cluster.ask(place, LogInWithPasskey { browser: typed(browser), answer: key.get(options) });
+    let refused = |cluster: &mut Cluster, index, browser: &str, key: &SoftwareKey, options: &Value, why: &str| {
+        let answered = cluster.ask(index, LogInWithPasskey { browser: typed(browser), answer: key.get(options) });
         let fault = answered.expect_err(why).to_string();
         assert!(fault.contains(why), "{fault}");
     };
@@ -282,7 +292,8 @@ fn a_passkey_signs_its_owner_in() {
     cluster.run_ms(100);
     refused(&mut cluster, 1, "a browser", &key, &options, "already been used");
     let options = ask(&mut cluster, 0, "a browser");
-    let registration = cluster.ask(0, NewPasskey { session: opened.session.clone() }).expect("a full sign-in");
+    let registration =
+        cluster.ask(0, BeginPasskeyRegistration { session: opened.session.clone() }).expect("a full sign-in");
     refused(&mut cluster, 0, "a browser", &key, &registration, "challenge is invalid");
 
     // Every wrong value from the authenticator or the browser is detected.
@@ -327,10 +338,10 @@ fn a_passkey_signs_its_owner_in() {
 /// Two nodes that support other algorithms beside ES256.
 fn two_nodes_with_toys() -> Cluster {
     let mut cluster = two_nodes();
-    for place in [0, 1] {
-        cluster.kill(place);
-        cluster.nodes[place].crypto.jws = Arc::new(ToyJws::default());
-        cluster.boot(place).expect("its disk is good");
+    for index in [0, 1] {
+        cluster.kill(index);
+        cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
+        cluster.boot(index).expect("its disk is good");
     }
     cluster.run_ms(5_000);
     cluster
@@ -340,19 +351,19 @@ fn two_nodes_with_toys() -> Cluster {
 fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
     let mut cluster = two_nodes_with_toys();
     let session = sign_in(&mut cluster, 0, "eva");
-    let options = cluster.ask(0, NewPasskey { session }).expect("a fresh session");
+    let options = cluster.ask(0, BeginPasskeyRegistration { session }).expect("a fresh session");
     let offered = options["pubKeyCredParams"].as_array().expect("a list").iter().map(|one| one["alg"].as_i64());
     assert_eq!(offered.collect::<Vec<_>>(), [Some(-7), Some(-8), Some(-257)]);
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let toy = |seed| ToyJws::default().signing_key(algorithm, &[seed; 40]).expect("toys are easily made");
         let session = sign_in(&mut cluster, 0, "eva");
-        let mut key = SoftwareKey::further(fill, SITE, toy(fill));
+        let mut key = SoftwareKey::with_key(fill, SITE, toy(fill));
         add(&mut cluster, 0, &session, &mut key).expect("a key that is known here");
         cluster.run_ms(100);
         let opened = use_key(&mut cluster, 0, "a browser", &key).expect("her passkey");
         assert_eq!(opened.session.user, "eva", "{algorithm:?}");
-        let mut forged = SoftwareKey::further(fill, SITE, toy(9));
-        let fault = |answer: Result<LoggedIn, LoginFault>| answer.expect_err("it is another key").to_string();
+        let mut forged = SoftwareKey::with_key(fill, SITE, toy(9));
+        let fault = |answer: Result<IssuedSession, LoginFault>| answer.expect_err("it is another key").to_string();
         assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
         // A key verifies nothing but its own algorithm.
         forged = SoftwareKey::new(fill, SITE);
@@ -361,7 +372,7 @@ fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
 }
 
 #[test]
-fn a_key_that_does_not_fit_its_algorithm_is_no_passkey() {
+fn passkey_with_mismatched_algorithm_is_rejected() {
     let mut cluster = two_nodes_with_toys();
     let session = sign_in(&mut cluster, 0, "eva");
     let (x, odd, e) = (&[7; 32][..], &[7; 31][..], &[1, 0, 1][..]);
@@ -386,16 +397,16 @@ fn a_key_that_does_not_fit_its_algorithm_is_no_passkey() {
         ("half a key", rsa(256, e)[..200].to_vec()),
         ("nothing", Vec::new()),
     ] {
-        let mut key = SoftwareKey::saying(7, SITE, spoilt);
+        let mut key = SoftwareKey::with_cose_key(7, SITE, spoilt);
         let fault = add(&mut cluster, 0, &session, &mut key).expect_err(what).to_string();
         assert!(fault.contains("its key must use ES256"), "{what}: {fault}");
     }
     let nowhere = cose(2, -7, Some(1), &[(-2, x), (-3, x)]);
-    let mut key = SoftwareKey::saying(7, SITE, nowhere);
+    let mut key = SoftwareKey::with_cose_key(7, SITE, nowhere);
     let fault = add(&mut cluster, 0, &session, &mut key).expect_err("no point of the curve").to_string();
     assert!(fault.contains("public key is invalid"), "{fault}");
     for (fill, bytes) in [(1, 256), (2, 512)] {
-        let mut key = SoftwareKey::saying(fill, SITE, rsa(bytes, e));
+        let mut key = SoftwareKey::with_cose_key(fill, SITE, rsa(bytes, e));
         let session = sign_in(&mut cluster, 0, "eva");
         add(&mut cluster, 0, &session, &mut key).expect("2048 and 4096 bits are right");
     }
@@ -414,7 +425,7 @@ fn a_passkey_can_be_the_second_factor() {
     assert_eq!(cluster.ask(0, NewRecoveryCodes { session }).expect("a fresh session").len(), 8);
     cluster.run_ms(100);
 
-    let ticket = half(&mut cluster, 0, "eva");
+    let ticket = pending_ticket(&mut cluster, 0, "eva");
     let options = ask(&mut cluster, 1, &ticket);
     assert_eq!(options["allowCredentials"].as_array().map(Vec::len), Some(1));
     let opened = use_key(&mut cluster, 0, &ticket, &key).expect("her passkey");
@@ -440,7 +451,7 @@ fn a_passkey_can_be_the_second_factor() {
 }
 
 #[test]
-fn factors_end_with_their_person_and_by_an_administrator() {
+fn factors_are_removed_by_user_deletion_or_administrator_reset() {
     let mut cluster = two_nodes();
     let mut key = SoftwareKey::new(7, SITE);
     for end in ["reset", "delete"] {
@@ -448,7 +459,7 @@ fn factors_end_with_their_person_and_by_an_administrator() {
         add(&mut cluster, 0, &session, &mut key).expect("a fresh session");
         let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
         set_up(&mut cluster, 0, &session);
-        half(&mut cluster, 1, "eva");
+        pending_ticket(&mut cluster, 1, "eva");
         match end {
             "reset" => cluster.ask(1, ResetFactors { name: "eva".into() }).expect("a user"),
             _ => {
@@ -467,7 +478,7 @@ fn factors_end_with_their_person_and_by_an_administrator() {
 }
 
 #[test]
-fn the_secret_of_an_app_lies_nowhere_in_clear_and_outlives_a_restart() {
+fn totp_secret_is_stored_encrypted_and_survives_restart() {
     let mut cluster = two_nodes();
     cluster.frames.clear();
     let session = sign_in(&mut cluster, 0, "eva");
@@ -482,8 +493,8 @@ fn the_secret_of_an_app_lies_nowhere_in_clear_and_outlives_a_restart() {
     cluster.kill(1);
     cluster.boot(1).expect("its disk is sound");
     cluster.run_ms(5_000);
-    let (ticket, code) = (half(&mut cluster, 1, "eva"), app.code(&cluster, 1));
-    assert!(show(&mut cluster, 1, &ticket, &code).is_ok());
+    let (ticket, code) = (pending_ticket(&mut cluster, 1, "eva"), app.code(&cluster, 1));
+    assert!(submit_code(&mut cluster, 1, &ticket, &code).is_ok());
 }
 
 #[test]

@@ -4,18 +4,20 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionUpdate};
-use symbolon_core::ask::{Actor, Attested, Context, Known, Outcome, Question, Refusal, Worked};
 use symbolon_core::config::{Config, KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
 use symbolon_core::login::*;
+use symbolon_core::request::{
+    Actor, Context, DirectoryResponse, Outcome, Question, Refusal, WorkResult, WorkResults,
+};
 use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue};
-use symbolon_core::testkit::{self, kerberos::Wrapping};
+use symbolon_core::testkit::{self, kerberos::TokenFraming};
 
 use crate::common::cluster::Cluster;
 
 const ENABLED: [(&str, &str); 2] = [("kerberos_realm", "EXAMPLE.ORG"), ("hbac_group", "web")];
 
 /// A question whose directory lookup has this answer.
-struct WithAnswer<Q>(Q, Attested);
+struct WithAnswer<Q>(Q, DirectoryResponse);
 
 impl<Q: Question> Question for WithAnswer<Q> {
     type Answer = Q::Answer;
@@ -23,23 +25,23 @@ impl<Q: Question> Question for WithAnswer<Q> {
     const NAME: &'static str = Q::NAME;
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
-        let mut known = Known::from(vec![Worked::Attested(self.1.clone())]);
+        let mut known = WorkResults::from(vec![WorkResult::Attested(self.1.clone())]);
         loop {
             match self.0.decide(&Context { known: &known, ..*on }) {
-                Outcome::Missing(wanted, _) if !known.is_nowhere(&wanted) => known.learn_nowhere(wanted),
+                Outcome::Missing(wanted, _) if !known.is_not_found(&wanted) => known.record_not_found(wanted),
                 outcome => return outcome,
             }
         }
     }
 }
 
-fn save(cluster: &mut Cluster, place: usize, values: &[(&str, &str)]) -> Result<(), String> {
+fn save(cluster: &mut Cluster, index: usize, values: &[(&str, &str)]) -> Result<(), String> {
     let values = [("people", "dc=example")].iter().chain(values);
     let values = values.map(|(key, value)| ((*key).to_owned(), SettingValue::Text((*value).to_owned()))).collect();
     let (section, settings) = (SectionName::Directory, SectionSettings { values, ..SectionSettings::default() });
-    let based_on = cluster.nodes[place].view.section(&section).map(|current| current.settings.clone());
+    let based_on = cluster.nodes[index].view.section(&section).map(|current| current.settings.clone());
     let updates = vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }];
-    cluster.ask(place, SaveSettings { updates, same_users: true }).map_err(|refusal| match refusal {
+    cluster.ask(index, SaveSettings { updates, same_users: true }).map_err(|refusal| match refusal {
         Refusal::Invalid(invalid) => invalid.field.into_owned(),
         other => panic!("{other:?}"),
     })
@@ -53,12 +55,17 @@ fn enabled(nodes: usize) -> Cluster {
     cluster
 }
 
-fn person(name: &str, groups: &[&str], own_groups: &[&str]) -> Attested {
-    let claims = json!({ "preferred_username": name, "groups": groups, Vouched::OWN_GROUPS: own_groups });
-    Attested::Person { subject: name.into(), claims: claims.as_object().expect("an object").clone() }
+fn directory_user(name: &str, groups: &[&str], own_groups: &[&str]) -> DirectoryResponse {
+    let claims = json!({ "preferred_username": name, "groups": groups, ExternalIdentity::OWN_GROUPS: own_groups });
+    DirectoryResponse::Person { subject: name.into(), claims: claims.as_object().expect("an object").clone() }
 }
 
-fn log_in(cluster: &mut Cluster, principal: &str, number: u8, answer: Attested) -> Result<Session, KerberosFault> {
+fn log_in(
+    cluster: &mut Cluster,
+    principal: &str,
+    number: u8,
+    answer: DirectoryResponse,
+) -> Result<Session, KerberosFault> {
     let question = LogInWithKerberos { principal: principal.into(), authenticator: [number; 32] };
     cluster.ask(0, WithAnswer(question, answer)).map(|passed| passed.signed_in().expect("one factor").session)
 }
@@ -66,8 +73,8 @@ fn log_in(cluster: &mut Cluster, principal: &str, number: u8, answer: Attested) 
 #[test]
 fn token_is_identified_by_its_authenticator_alone() {
     let hash = |token: Vec<u8>| NegotiateToken::parse(&token).expect("a well-formed token").authenticator();
-    let original = hash(Wrapping::Spnego.token(b"ticket", b"first"));
-    for wrapping in Wrapping::ALL {
+    let original = hash(TokenFraming::Spnego.token(b"ticket", b"first"));
+    for wrapping in TokenFraming::ALL {
         assert_eq!(hash(wrapping.token(b"ticket with another service name", b"first")), original, "{wrapping:?}");
         assert_ne!(hash(wrapping.token(b"ticket", b"second")), original, "{wrapping:?}");
     }
@@ -76,23 +83,24 @@ fn token_is_identified_by_its_authenticator_alone() {
 #[test]
 fn truncated_extended_foreign_and_oversized_tokens_are_refused() {
     let fault = |token: &[u8]| NegotiateToken::parse(token).err();
-    let token = Wrapping::Windows.token(b"ticket", b"authenticator");
+    let token = TokenFraming::Windows.token(b"ticket", b"authenticator");
     let mut other_mechanism = token.clone();
     other_mechanism[token.windows(3).position(|bytes| bytes == b"\x48\x82\xf7").expect("the first OID")] ^= 1;
     let others =
-        [[&token[..], &[0]].concat(), other_mechanism, b"NTLMSSP\0".to_vec(), Wrapping::Bare.token(b"t", b"")];
+        [[&token[..], &[0]].concat(), other_mechanism, b"NTLMSSP\0".to_vec(), TokenFraming::Bare.token(b"t", b"")];
     for wrong in (0..token.len()).map(|end| token[..end].to_vec()).chain(others) {
         assert_eq!(fault(&wrong), Some(TokenFault::NotKerberos), "{wrong:?}");
     }
-    let room = MAX_KERBEROS_TOKEN_BYTES - Wrapping::Spnego.token(b"", b"a").len();
-    assert_eq!(fault(&Wrapping::Spnego.token(&vec![0; room], b"a")), None);
-    assert_eq!(fault(&Wrapping::Spnego.token(&vec![0; room + 1], b"a")), Some(TokenFault::TooLarge));
+    let room = MAX_KERBEROS_TOKEN_BYTES - TokenFraming::Spnego.token(b"", b"a").len();
+    assert_eq!(fault(&TokenFraming::Spnego.token(&vec![0; room], b"a")), None);
+    assert_eq!(fault(&TokenFraming::Spnego.token(&vec![0; room + 1], b"a")), Some(TokenFault::TooLarge));
 }
 
 #[test]
 fn only_an_active_directory_user_of_the_realm_signs_in() {
-    let (mut cluster, ada) = (enabled(1), person("ada", &[], &[]));
-    let claims = [(Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED))].into_iter().collect();
+    let (mut cluster, ada) = (enabled(1), directory_user("ada", &[], &[]));
+    let claims =
+        [(ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(ExternalIdentity::HAS_ENDED))].into_iter().collect();
     let long = format!("{}@EXAMPLE.ORG", "a".repeat(MAX_PRINCIPAL_BYTES - 11));
     for (principal, answer, fault) in [
         ("ada@example.org", ada.clone(), KerberosFault::OtherRealm),
@@ -100,21 +108,22 @@ fn only_an_active_directory_user_of_the_realm_signs_in() {
         ("ada\\@OTHER.ORG@EXAMPLE.ORG", ada.clone(), KerberosFault::OtherRealm),
         ("ada\\@EXAMPLE.ORG", ada.clone(), KerberosFault::NoUser),
         (&long, ada.clone(), KerberosFault::NoUser),
-        ("alice@EXAMPLE.ORG", Attested::Nobody, KerberosFault::NoUser),
-        ("ada@EXAMPLE.ORG", Attested::Silent, KerberosFault::DirectorySilent),
-        ("ada@EXAMPLE.ORG", Attested::Person { subject: "ada".into(), claims }, KerberosFault::Ended),
+        ("alice@EXAMPLE.ORG", DirectoryResponse::Nobody, KerberosFault::NoUser),
+        ("ada@EXAMPLE.ORG", DirectoryResponse::Silent, KerberosFault::DirectorySilent),
+        ("ada@EXAMPLE.ORG", DirectoryResponse::Person { subject: "ada".into(), claims }, KerberosFault::Ended),
     ] {
         assert_eq!(log_in(&mut cluster, principal, 0, answer).err(), Some(fault), "{principal}");
     }
-    let namesake = log_in(&mut cluster, "alice@EXAMPLE.ORG", 1, person(testkit::USER, &[], &[])).expect("a session");
+    let namesake =
+        log_in(&mut cluster, "alice@EXAMPLE.ORG", 1, directory_user(testkit::USER, &[], &[])).expect("a session");
     assert_eq!(namesake.user, "alice-2");
     let (view, now) = (&cluster.nodes[0].view, cluster.now(0).wall);
-    assert!(!namesake.may_change(view, now) && !namesake.may_empower(view, now) && !namesake.is_mfa());
+    assert!(!namesake.may_change(view, now) && !namesake.may_grant_privileges(view, now) && !namesake.is_mfa());
 }
 
 #[test]
 fn authenticator_is_remembered_for_longer_than_it_is_valid() {
-    let (mut cluster, ada) = (enabled(1), person("ada", &[], &[]));
+    let (mut cluster, ada) = (enabled(1), directory_user("ada", &[], &[]));
     log_in(&mut cluster, "ada@EXAMPLE.ORG", 1, ada.clone()).expect("the first use");
     assert!(KERBEROS_REPLAY_TTL.as_secs() > 2 * 300);
     cluster.run_ms(600_000);
@@ -126,7 +135,7 @@ fn authenticator_is_remembered_for_longer_than_it_is_valid() {
 fn directory_group_with_the_name_of_the_hbac_group_grants_nothing() {
     let mut cluster = enabled(1);
     for (number, groups) in [(1, &[][..]), (2, &[Upstream::HBAC]), (3, &[])] {
-        log_in(&mut cluster, "ada@EXAMPLE.ORG", number, person("ada", groups, &["web"])).expect("a session");
+        log_in(&mut cluster, "ada@EXAMPLE.ORG", number, directory_user("ada", groups, &["web"])).expect("a session");
         assert_eq!(cluster.nodes[0].view.is_member("ada", "web"), !groups.is_empty(), "{number}");
     }
 }
@@ -135,7 +144,8 @@ fn directory_group_with_the_name_of_the_hbac_group_grants_nothing() {
 fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
     let mut cluster = enabled(1);
     for (number, name) in [(1, "ada"), (2, "zoe")] {
-        log_in(&mut cluster, "a@EXAMPLE.ORG", number, person(name, &[Upstream::HBAC], &["it"])).expect("a session");
+        log_in(&mut cluster, "a@EXAMPLE.ORG", number, directory_user(name, &[Upstream::HBAC], &["it"]))
+            .expect("a session");
     }
     let (view, mut recheck) = (cluster.nodes[0].view.clone(), Recheck::default());
     let subjects = recheck.next_batch(&view).expect("two users").into_iter();
@@ -145,7 +155,7 @@ fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
     let plan = recheck.finish(0);
     assert_eq!((plan.removals_deferred, plan.users.len()), (2, 2));
     for user in plan.users {
-        let (name, answer) = (user.name.clone(), person(&user.subject, &[], &[]));
+        let (name, answer) = (user.name.clone(), directory_user(&user.subject, &[], &[]));
         let by = |caller: &str| {
             RecheckOnBehalfOf(
                 Actor::User(caller.into()).into(),
@@ -153,7 +163,7 @@ fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
             )
         };
         assert!(cluster.ask(0, by("zoe")).is_err(), "each step requires an administrator");
-        assert_eq!(cluster.ask(0, by(testkit::USER)), Ok(Rechecked::Updated));
+        assert_eq!(cluster.ask(0, by(testkit::USER)), Ok(RecheckOutcome::Updated));
         assert_eq!(Vec::from_iter(cluster.nodes[0].view.groups_of(&name)), ["it"]);
     }
 }
@@ -204,7 +214,7 @@ fn directory_creates_no_group_that_a_mapping_would_send_as_a_role_group() {
     for (number, mapping) in [(1, by_last_segment), (2, json!(null))] {
         let profile = json!({ "claim_mappings": { "groups": mapping } });
         cluster.ask(0, EditClient { id: id.clone(), profile }).expect("a valid mapping");
-        let ada = person("ada", &[], &["x/admins", "x/staff"]);
+        let ada = directory_user("ada", &[], &["x/admins", "x/staff"]);
         log_in(&mut cluster, "ada@EXAMPLE.ORG", number, ada).expect("a session");
         let memberships = ["x/admins", "x/staff"].map(|group| cluster.nodes[0].view.is_member("ada", group));
         assert_eq!(memberships, [mapping.is_null(), true]);

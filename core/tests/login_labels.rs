@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EditUser};
-use symbolon_core::login::{name_in_trail, totp};
+use symbolon_core::login::{audit_user_name, totp};
 
 use crate::common::cluster::Cluster;
 
@@ -46,11 +46,11 @@ fn unverified_address_names_its_only_user_in_the_audit_log_and_nowhere_else() {
     for (typed, user) in
         [(" Unset@Example.org", "unset"), ("denied@example.org", "denied"), ("moved@example.org", "moved")]
     {
-        assert_eq!(name_in_trail(view, typed), user);
-        assert!(view.find_user(typed).is_none() && view.is_unheard_of(typed), "{typed}");
+        assert_eq!(audit_user_name(view, typed), user);
+        assert!(view.find_user(typed).is_none() && view.is_name_unused(typed), "{typed}");
     }
-    assert_eq!(name_in_trail(view, "shared@example.org"), "owner");
+    assert_eq!(audit_user_name(view, "shared@example.org"), "owner");
     for typed in ["twins@example.org", "former@example.org"] {
-        assert!(name_in_trail(view, typed).starts_with("nobody"), "{typed}");
+        assert!(audit_user_name(view, typed).starts_with("nobody"), "{typed}");
     }
 }

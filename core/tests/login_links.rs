@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{
     AddUser, DeleteUser, EditGroup, EditUser, EndSessions, Password, SetDisabled, SetMembership,
 };
-use symbolon_core::ask::{Actor, Context, Known, Outcome, Question, Refusal, Unavailable, at_once};
 use symbolon_core::login::*;
+use symbolon_core::request::{Actor, Context, Outcome, Question, Refusal, Unavailable, WorkResults, try_from_view};
 use symbolon_core::time::{Now, Wall};
 use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
 
-const GOOD: &str = "a long new password";
+const VALID_PASSWORD: &str = "a long new password";
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 fn add(cluster: &mut Cluster, name: &str, password: Option<&str>, profile: Value, groups: &[&str]) {
@@ -36,43 +36,43 @@ fn value(link: &Link) -> Zeroizing<String> {
     value.to_owned().into()
 }
 
-fn make(cluster: &mut Cluster, place: usize, purpose: LinkPurpose, by: &str) -> Result<Zeroizing<String>, Refusal> {
+fn make(cluster: &mut Cluster, index: usize, purpose: LinkPurpose, by: &str) -> Result<Zeroizing<String>, Refusal> {
     let maker = if by.is_empty() { Actor::Operator } else { Actor::User(by.into()) };
-    let link = cluster.ask(place, MakeLink { user: "eva".into(), purpose, maker })?;
+    let link = cluster.ask(index, MakeLink { user: "eva".into(), purpose, maker })?;
     Ok(value(&link.expect("there is a wrapping key")))
 }
 
-fn read(cluster: &mut Cluster, place: usize, link: &str) -> Result<Opened, LinkFault> {
-    cluster.ask(place, ReadLink { link: link.to_owned().into(), session: None })
+fn read(cluster: &mut Cluster, index: usize, link: &str) -> Result<LinkInfo, LinkFault> {
+    cluster.ask(index, ReadLink { link: link.to_owned().into(), session: None })
 }
 
-fn set(cluster: &mut Cluster, place: usize, link: &str, password: &str) -> Result<Session, LinkFault> {
-    set_after(cluster, place, link, password, None)
+fn set(cluster: &mut Cluster, index: usize, link: &str, password: &str) -> Result<Session, LinkFault> {
+    set_after(cluster, index, link, password, None)
 }
 
 fn set_after(
     cluster: &mut Cluster,
-    place: usize,
+    index: usize,
     link: &str,
     password: &str,
     session: Option<&Session>,
 ) -> Result<Session, LinkFault> {
     let (link, password) = (link.to_owned().into(), password.to_owned().into());
-    cluster.ask(place, UseLink { link, user: "eva".into(), session: session.cloned(), password })
+    cluster.ask(index, UseLink { link, user: "eva".into(), session: session.cloned(), password })
 }
 
-fn log_in(cluster: &mut Cluster, place: usize, password: &str) -> Result<Passed, LoginFault> {
-    cluster.ask(place, LogIn { username: "eva".into(), password: password.to_owned().into() })
+fn log_in(cluster: &mut Cluster, index: usize, password: &str) -> Result<FirstFactorResult, LoginFault> {
+    cluster.ask(index, LogIn { username: "eva".into(), password: password.to_owned().into() })
 }
 
-fn is_open(cluster: &Cluster, place: usize, cookie: &Zeroizing<String>) -> bool {
-    let node = &cluster.nodes[place];
+fn is_open(cluster: &Cluster, index: usize, cookie: &Zeroizing<String>) -> bool {
+    let node = &cluster.nodes[index];
     let question = OpenSession { cookie: cookie.clone() };
-    at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|session| session.is_ok())
+    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 #[test]
-fn an_invitation_opens_on_any_node_and_once() {
+fn invitation_works_once_on_any_node() {
     let mut cluster = two_nodes();
     let (link, other) = (
         make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password"),
@@ -80,23 +80,23 @@ fn an_invitation_opens_on_any_node_and_once() {
     );
     assert!(link.len() < 200, "{} characters", link.len());
     assert!(link.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "it survives e-mail");
-    for place in [0, 1, 1] {
-        let opened = read(&mut cluster, place, &link).expect("reading uses nothing up");
+    for index in [0, 1, 1] {
+        let opened = read(&mut cluster, index, &link).expect("reading uses nothing up");
         assert_eq!(
             (opened.user.as_str(), opened.purpose, opened.ticket.is_none()),
             ("eva", LinkPurpose::Invitation, true)
         );
     }
     assert!(matches!(set(&mut cluster, 1, &link, "short"), Err(LinkFault::Account(AccountFault::Invalid(_)))));
-    let session = set(&mut cluster, 1, &link, GOOD).expect("twelve characters and more");
+    let session = set(&mut cluster, 1, &link, VALID_PASSWORD).expect("twelve characters and more");
     let goes_on = cluster.ask(1, ContinueSession { session }).expect("it seals").cookie;
-    for place in [1, 0] {
+    for index in [1, 0] {
         for link in [&link, &other] {
-            assert_eq!(read(&mut cluster, place, link).err(), Some(LinkFault::Void), "on node {place}");
-            assert_eq!(set(&mut cluster, place, link, "somebody else's password"), Err(LinkFault::Void));
+            assert_eq!(read(&mut cluster, index, link).err(), Some(LinkFault::Void), "on node {index}");
+            assert_eq!(set(&mut cluster, index, link, "somebody else's password"), Err(LinkFault::Void));
         }
-        assert!(is_open(&cluster, place, &goes_on));
-        assert!(log_in(&mut cluster, place, GOOD).is_ok_and(|passed| passed.signed_in().is_some()));
+        assert!(is_open(&cluster, index, &goes_on));
+        assert!(log_in(&mut cluster, index, VALID_PASSWORD).is_ok_and(|passed| passed.signed_in().is_some()));
         cluster.run_ms(1_000);
     }
     let refused = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect_err("she has a password").to_string();
@@ -109,32 +109,32 @@ fn an_invitation_opens_on_any_node_and_once() {
     set(&mut cluster, 0, &reset, "another long password").expect("a good link");
     cluster.run_ms(1_000);
     assert!(!is_open(&cluster, 1, &goes_on));
-    assert!(log_in(&mut cluster, 1, GOOD).is_err());
+    assert!(log_in(&mut cluster, 1, VALID_PASSWORD).is_err());
 }
 
 #[test]
-fn who_has_a_second_factor_shows_it_before_anything_is_set() {
+fn link_requires_existing_second_factor_before_any_change() {
     let mut cluster = two_nodes();
     let link = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
-    let session = set(&mut cluster, 0, &link, GOOD).expect("a good link");
+    let session = set(&mut cluster, 0, &link, VALID_PASSWORD).expect("a good link");
     let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
     let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
     let code = |cluster: &Cluster| totp::code(&secret, cluster.now(0).wall);
-    let app = NewAuthenticator { session, hidden: started.hidden.clone(), code: code(&cluster) };
+    let app = ConfirmAuthenticator { session, hidden: started.hidden.clone(), code: code(&cluster) };
     cluster.ask(0, app).expect("the right code");
     cluster.run_ms(40_000);
 
     let link = make(&mut cluster, 0, LinkPurpose::Reset, "").expect("she is there");
     assert_eq!(set(&mut cluster, 1, &link, "a thief's password"), Err(LinkFault::SecondFactorFirst));
-    // The password alone is no second factor, nor is the session of somebody else.
+    // Neither the password nor another user's session counts as a second factor.
     let ticket = read(&mut cluster, 1, &link).expect("a good link").ticket.expect("she has an app");
     let proof = FactorProof::Code(code(&cluster).into());
-    let LoggedIn { session: shown, cookie } =
-        cluster.ask(1, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code");
+    let IssuedSession { session: shown, cookie } =
+        cluster.ask(1, VerifySecondFactor { ticket: ticket.0, proof }).expect("the right code");
     assert!(!is_open(&cluster, 1, &cookie), "the link signs her in without being used up");
     assert_eq!(cluster.ask(1, OpenLinkSession(OpenSession { cookie })), Ok(shown.clone()));
-    assert_eq!(cluster.ask(1, StopSecondFactor { session: shown.clone() }), Err(AccountFault::SignInAgain));
+    assert_eq!(cluster.ask(1, DisableSecondFactor { session: shown.clone() }), Err(AccountFault::SignInAgain));
     let bens = Session { user: "ben".into(), ..shown.clone() };
     let weak = Session { amr: vec!["pwd".into()], ..shown.clone() };
     for other in [bens, weak] {
@@ -144,30 +144,30 @@ fn who_has_a_second_factor_shows_it_before_anything_is_set() {
     let opened = cluster.ask(1, ReadLink { link: link.clone(), session: Some(shown.clone()) }).expect("still good");
     assert!(opened.ticket.is_none(), "nothing more has to be shown");
     cluster.run_ms(5 * 60_000);
-    let late = set_after(&mut cluster, 1, &link, GOOD, Some(&shown));
+    let late = set_after(&mut cluster, 1, &link, VALID_PASSWORD, Some(&shown));
     assert_eq!(late, Err(LinkFault::SecondFactorFirst), "that was long ago");
 
     let ticket = read(&mut cluster, 0, &link).expect("a good link").ticket.expect("she has an app");
     let proof = FactorProof::Code(code(&cluster).into());
-    let shown = cluster.ask(0, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code").session;
+    let shown = cluster.ask(0, VerifySecondFactor { ticket: ticket.0, proof }).expect("the right code").session;
     let session =
         set_after(&mut cluster, 0, &link, "a third long password", Some(&shown)).expect("she showed everything");
     let complete = cluster.ask(0, ContinueSession { session }).expect("it seals");
     assert!(is_open(&cluster, 0, &complete.cookie));
     assert_eq!(complete.session.amr, ["pwd", "otp", "mfa"]);
     assert_eq!(read(&mut cluster, 0, &link).err(), Some(LinkFault::Void));
-    assert!(matches!(log_in(&mut cluster, 0, "a third long password"), Ok(Passed::Half(_))));
+    assert!(matches!(log_in(&mut cluster, 0, "a third long password"), Ok(FirstFactorResult::Half(_))));
 }
 
 #[test]
-fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
+fn link_is_invalid_after_creator_loses_role_or_user_is_replaced() {
     let mut cluster = two_nodes();
     let disable = |name: &str, disabled| SetDisabled { name: name.into(), disabled };
     let bens = make(&mut cluster, 0, LinkPurpose::Reset, "ben").expect("he administers");
     cluster.ask(0, disable("ben", true)).expect("he is there");
     cluster.run_ms(60_000);
-    for place in [0, 1] {
-        assert_eq!(read(&mut cluster, place, &bens).err(), Some(LinkFault::Void), "its maker is disabled");
+    for index in [0, 1] {
+        assert_eq!(read(&mut cluster, index, &bens).err(), Some(LinkFault::Void), "its maker is disabled");
     }
     cluster.ask(0, disable("ben", false)).expect("he is there");
     assert_eq!(read(&mut cluster, 0, &bens).err(), Some(LinkFault::Void), "enabling its creator revives nothing");
@@ -176,7 +176,7 @@ fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
     assert!(read(&mut cluster, 0, &bens).is_ok());
     let leaves = SetMembership { user: "ben".into(), group: "admins".into(), belongs: false };
     cluster.ask(0, leaves).expect("he is there");
-    assert_eq!(set(&mut cluster, 0, &bens, GOOD), Err(LinkFault::Void), "he is no administrator any more");
+    assert_eq!(set(&mut cluster, 0, &bens, VALID_PASSWORD), Err(LinkFault::Void), "he is no administrator any more");
     assert!(make(&mut cluster, 0, LinkPurpose::Reset, "ben").is_err());
     cluster.ask(0, SetMembership { user: "ben".into(), group: "admins".into(), belongs: true }).expect("he exists");
     assert_eq!(read(&mut cluster, 0, &bens).err(), Some(LinkFault::Void), "restoring his role revives nothing");
@@ -190,24 +190,24 @@ fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
     let link = make(&mut cluster, 0, LinkPurpose::Reset, "").expect("she is there");
     cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she is there");
     add(&mut cluster, "eva", None, json!({}), &[]);
-    assert_eq!(set(&mut cluster, 0, &link, GOOD), Err(LinkFault::Void), "another eva");
+    assert_eq!(set(&mut cluster, 0, &link, VALID_PASSWORD), Err(LinkFault::Void), "another eva");
 }
 
 /// A node answers for itself, without asking others.
-fn alone<Q: Question>(cluster: &Cluster, place: usize, question: &Q, later_ms: u64) -> Outcome<Q::Answer> {
-    let (node, now) = (&cluster.nodes[place], cluster.now(place));
+fn decide_locally<Q: Question>(cluster: &Cluster, index: usize, question: &Q, later_ms: u64) -> Outcome<Q::Answer> {
+    let (node, now) = (&cluster.nodes[index], cluster.now(index));
     let now = Now { wall: Wall(now.wall.0 + later_ms), tick: symbolon_core::time::Tick(now.tick.0 + later_ms) };
-    question.decide(&Context { state: &node.view, known: &Known::default(), now, crypto: &node.crypto })
+    question.decide(&Context { state: &node.view, known: &WorkResults::default(), now, crypto: &node.crypto })
 }
 
 #[test]
-fn links_end_and_broken_ones_open_nothing() {
+fn expired_and_malformed_links_are_rejected() {
     let mut cluster = two_nodes();
     for (purpose, days) in [(LinkPurpose::Invitation, 7), (LinkPurpose::Reset, 1)] {
         let link = make(&mut cluster, 0, purpose, "").expect("she has no password");
         for (later_ms, fault) in [(days * DAY_MS - 1000, None), (days * DAY_MS, Some(LinkFault::Ended))] {
             let question = ReadLink { link: link.clone(), session: None };
-            let Outcome::Done { answer, changes } = alone(&cluster, 1, &question, later_ms) else {
+            let Outcome::Done { answer, changes } = decide_locally(&cluster, 1, &question, later_ms) else {
                 panic!("nothing is missing");
             };
             assert_eq!((answer.err(), changes.len()), (fault, 0), "{purpose:?} after {later_ms} ms");
@@ -220,7 +220,7 @@ fn links_end_and_broken_ones_open_nothing() {
 }
 
 #[test]
-fn a_node_that_lacks_the_news_never_says_no() {
+fn stale_node_does_not_report_a_link_as_invalid() {
     let mut cluster = two_nodes();
     cluster.split(0, 1, true);
     add(&mut cluster, "tom", None, json!({}), &[]);
@@ -246,25 +246,25 @@ fn a_node_that_lacks_the_news_never_says_no() {
 }
 
 #[test]
-fn a_link_that_was_used_on_both_sides_of_a_partition_lets_nobody_in() {
+fn link_used_on_both_sides_of_a_partition_grants_no_access() {
     let mut cluster = two_nodes();
     let link = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
     cluster.run_ms(1_000);
     cluster.split(0, 1, true);
-    let [eva, thief] = [(0, GOOD), (1, "the thief's password")].map(|(place, password)| {
-        let session = set(&mut cluster, place, &link, password).expect("neither knows of the other");
-        cluster.ask(place, ContinueSession { session }).expect("it seals").cookie
+    let [eva, thief] = [(0, VALID_PASSWORD), (1, "the thief's password")].map(|(index, password)| {
+        let session = set(&mut cluster, index, &link, password).expect("neither knows of the other");
+        cluster.ask(index, ContinueSession { session }).expect("it seals").cookie
     });
     assert!(is_open(&cluster, 0, &eva) && is_open(&cluster, 1, &thief));
     cluster.split(0, 1, false);
     cluster.run_ms(10_000);
-    for place in [0, 1] {
-        for password in [GOOD, "the thief's password"] {
-            let refused = log_in(&mut cluster, place, password).err();
-            assert_eq!(refused, Some(LoginFault::BadCredentials), "{password} on node {place}");
+    for index in [0, 1] {
+        for password in [VALID_PASSWORD, "the thief's password"] {
+            let refused = log_in(&mut cluster, index, password).err();
+            assert_eq!(refused, Some(LoginFault::BadCredentials), "{password} on node {index}");
         }
-        assert!(!is_open(&cluster, place, &eva) && !is_open(&cluster, place, &thief));
-        assert_eq!(read(&mut cluster, place, &link).err(), Some(LinkFault::Void));
+        assert!(!is_open(&cluster, index, &eva) && !is_open(&cluster, index, &thief));
+        assert_eq!(read(&mut cluster, index, &link).err(), Some(LinkFault::Void));
     }
     let link = make(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
     set(&mut cluster, 1, &link, "her own again").expect("a good link");
@@ -275,12 +275,12 @@ fn a_link_that_was_used_on_both_sides_of_a_partition_lets_nobody_in() {
     // One form that was sent twice, to two nodes.
     let link = make(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
     cluster.split(0, 1, true);
-    for place in [0, 1] {
-        set(&mut cluster, place, &link, GOOD).expect("a good link");
+    for index in [0, 1] {
+        set(&mut cluster, index, &link, VALID_PASSWORD).expect("a good link");
     }
     cluster.split(0, 1, false);
     cluster.run_ms(10_000);
-    assert!(log_in(&mut cluster, 0, GOOD).is_ok(), "whoever knows both passwords gets in");
+    assert!(log_in(&mut cluster, 0, VALID_PASSWORD).is_ok(), "whoever knows both passwords gets in");
 }
 
 /// Makes a link for a user, which goes to them by mail or is handed over, and uses it.
@@ -292,13 +292,13 @@ fn use_link(cluster: &mut Cluster, user: &str, mailed_to: Option<&str>) {
     };
     let link = value(&link.expect("they are there").expect("there is a wrapping key"));
     assert_eq!(read(cluster, 1, &link).expect("a good link").user, user);
-    let question = UseLink { link, user: user.into(), session: None, password: GOOD.to_owned().into() };
+    let question = UseLink { link, user: user.into(), session: None, password: VALID_PASSWORD.to_owned().into() };
     cluster.ask(1, question).expect("a good link");
     cluster.run_ms(1_000);
 }
 
 #[test]
-fn an_address_is_confirmed_by_whoever_uses_a_link_that_was_mailed_there() {
+fn using_a_mailed_link_verifies_the_address() {
     let mut cluster = two_nodes();
     for user in ["ida", "max"] {
         add(&mut cluster, user, None, json!({ "email": format!("{user}@example.org") }), &[]);
@@ -321,7 +321,7 @@ fn an_address_is_confirmed_by_whoever_uses_a_link_that_was_mailed_there() {
 }
 
 #[test]
-fn only_those_help_themselves_who_have_a_password_here_or_nothing_yet() {
+fn self_service_reset_requires_local_password_or_no_credential() {
     let mut cluster = two_nodes();
     let address =
         |name: &str, verified: bool| json!({ "email": format!("{name}@Example.org"), "email_verified": verified });
@@ -334,7 +334,7 @@ fn only_those_help_themselves_who_have_a_password_here_or_nothing_yet() {
     cluster.run_ms(1_000);
     let ask = |cluster: &mut Cluster, typed: &str| cluster.ask(1, ForgotPassword { typed: typed.into() });
     for (typed, user) in [("ida", "ida"), ("IDA@example.ORG", "ida"), (" Ida ", "ida"), ("new", "new")] {
-        let Forgotten { user: found, email, .. } = ask(&mut cluster, typed).expect("they may");
+        let RequestedResetLink { user: found, email, .. } = ask(&mut cluster, typed).expect("they may");
         assert_eq!((found.as_str(), email), (user, format!("{user}@Example.org")), "{typed}");
     }
     for typed in ["max", "max@example.org", "boss", "boss@example.org", "gone", "eva", "ben", "nobody", "", "@"] {
@@ -350,7 +350,7 @@ fn only_those_help_themselves_who_have_a_password_here_or_nothing_yet() {
 }
 
 #[test]
-fn helpers_let_in_those_who_have_no_power_themselves() {
+fn help_desk_links_work_only_for_users_without_a_role() {
     let mut cluster = two_nodes();
     cluster.ask(0, EditGroup { name: "helpdesk".into(), fields: json!({}) }).expect("it is new");
     add(&mut cluster, "hal", Some("hal's"), json!({}), &["helpdesk"]);
@@ -370,8 +370,8 @@ fn helpers_let_in_those_who_have_no_power_themselves() {
     assert!(read(&mut cluster, 1, &link).is_err(), "the link of a helper opens an administrator's account");
 }
 
-fn edit_eva(cluster: &mut Cluster, place: usize, profile: Value) {
-    cluster.ask(place, EditUser { name: "eva".into(), profile, password: None }).expect("she exists");
+fn edit_eva(cluster: &mut Cluster, index: usize, profile: Value) {
+    cluster.ask(index, EditUser { name: "eva".into(), profile, password: None }).expect("she exists");
 }
 
 fn mail_to_eva(cluster: &mut Cluster, address: &str) -> Zeroizing<String> {
@@ -393,7 +393,11 @@ fn mailed_link_is_invalid_once_the_address_has_changed() {
         edit_eva(&mut cluster, 0, json!({ "email": address, "email_verified": true }));
         cluster.run_ms(1_000);
         for link in &mailed {
-            assert_eq!(set(&mut cluster, 1, link, GOOD), Err(LinkFault::Void), "after a change to {address}");
+            assert_eq!(
+                set(&mut cluster, 1, link, VALID_PASSWORD),
+                Err(LinkFault::Void),
+                "after a change to {address}"
+            );
         }
     }
     assert!(read(&mut cluster, 1, &handed_over).is_ok());
@@ -409,8 +413,8 @@ fn mailed_link_does_not_open_an_administrators_account() {
     let mailed = mail_to_eva(&mut cluster, "eva@example.org");
     let handed_over = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
     cluster.ask(0, SetMembership { user: "eva".into(), group: "admins".into(), belongs: true }).expect("she exists");
-    assert_eq!(set(&mut cluster, 0, &mailed, GOOD), Err(LinkFault::Void));
-    assert!(set(&mut cluster, 0, &handed_over, GOOD).is_ok());
+    assert_eq!(set(&mut cluster, 0, &mailed, VALID_PASSWORD), Err(LinkFault::Void));
+    assert!(set(&mut cluster, 0, &handed_over, VALID_PASSWORD).is_ok());
 }
 
 #[test]
@@ -422,8 +426,8 @@ fn link_is_invalid_if_its_creator_was_signed_out_on_the_other_side_of_a_partitio
     let link = make(&mut cluster, 0, LinkPurpose::Reset, "ben").expect("this node has not learned of it");
     cluster.split(0, 1, false);
     cluster.run_ms(10_000);
-    for place in [0, 1] {
-        assert_eq!(read(&mut cluster, place, &link).err(), Some(LinkFault::Void));
+    for index in [0, 1] {
+        assert_eq!(read(&mut cluster, index, &link).err(), Some(LinkFault::Void));
     }
 }
 

@@ -1,4 +1,4 @@
-//! The list of a person's sessions: what it shows, what it drops, and that nothing depends on it.
+//! Tests a user's session list: what it shows, what it drops, and that no session depends on it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -7,55 +7,57 @@ use std::time::Duration;
 use proptest::prelude::*;
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EndListedSession, EndSessions, Password, UserStatus};
-use symbolon_core::ask::{Refusal, at_once};
 use symbolon_core::config::{Config, TokenConfig, Without};
 use symbolon_core::crdt::Entry;
-use symbolon_core::login::{ListSession, LogIn, LoggedIn, OpenSession};
-use symbolon_core::state::{AppLine, EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED, Sub, list_of};
+use symbolon_core::login::{IssuedSession, ListSession, LogIn, OpenSession};
+use symbolon_core::request::{Refusal, try_from_view};
+use symbolon_core::state::{
+    AppLine, EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED, Sub, list_entry_id,
+};
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::Cluster;
 
 const FIREFOX: u8 = 0x57;
 
-fn log_in(cluster: &mut Cluster, place: usize) -> LoggedIn {
+fn log_in(cluster: &mut Cluster, index: usize) -> IssuedSession {
     let question = LogIn { username: "alice".into(), password: "alice123".to_owned().into() };
-    let passed = cluster.ask(place, question).expect("the password is right");
+    let passed = cluster.ask(index, question).expect("the password is right");
     passed.signed_in().expect("she has no second factor")
 }
 
 /// Signs alice in, and lists the session, as nodes do.
-fn sign_in(cluster: &mut Cluster, place: usize) -> LoggedIn {
-    let logged_in = log_in(cluster, place);
+fn sign_in(cluster: &mut Cluster, index: usize) -> IssuedSession {
+    let logged_in = log_in(cluster, index);
     let address: IpAddr = "203.0.113.7".parse().expect("an address");
     let session = logged_in.session.clone();
-    cluster.ask(place, ListSession { session, browser: FIREFOX, address: Some(address) });
+    cluster.ask(index, ListSession { session, browser: FIREFOX, address: Some(address) });
     logged_in
 }
 
-fn is_open(cluster: &Cluster, place: usize, LoggedIn { cookie, .. }: &LoggedIn) -> bool {
-    let node = &cluster.nodes[place];
+fn is_open(cluster: &Cluster, index: usize, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
+    let node = &cluster.nodes[index];
     let question = OpenSession { cookie: cookie.clone() };
-    at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|session| session.is_ok())
+    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
-fn listed(cluster: &Cluster, place: usize) -> Vec<ListedSession> {
-    cluster.nodes[place].view.sessions_of("alice", cluster.now(place).wall)
+fn listed(cluster: &Cluster, index: usize) -> Vec<ListedSession> {
+    cluster.nodes[index].view.sessions_of("alice", cluster.now(index).wall)
 }
 
-fn ids(cluster: &Cluster, place: usize) -> Vec<[u8; 16]> {
-    listed(cluster, place).iter().map(|session| session.sid).collect()
+fn ids(cluster: &Cluster, index: usize) -> Vec<[u8; 16]> {
+    listed(cluster, index).iter().map(|session| session.sid).collect()
 }
 
 #[test]
-fn one_session_ends_from_the_list_of_any_node_and_the_others_go_on() {
+fn ending_a_listed_session_on_any_node_keeps_the_others() {
     let mut cluster = Cluster::of(3);
     let phone = sign_in(&mut cluster, 0);
     cluster.run_ms(10_000);
     let laptop = sign_in(&mut cluster, 1);
     cluster.run_ms(10_000);
-    for place in 0..3 {
-        assert_eq!(ids(&cluster, place), [laptop.session.sid, phone.session.sid], "the latest stands first");
+    for index in 0..3 {
+        assert_eq!(ids(&cluster, index), [laptop.session.sid, phone.session.sid], "the latest stands first");
     }
     let shown = &listed(&cluster, 2)[0];
     assert_eq!((shown.browser, shown.address), (FIREFOX, "203.0.113.7".parse().ok()));
@@ -63,16 +65,16 @@ fn one_session_ends_from_the_list_of_any_node_and_the_others_go_on() {
 
     cluster.ask(2, EndListedSession { user: "alice".into(), sid: phone.session.sid }).expect("it is listed");
     cluster.run_ms(5_000);
-    for place in 0..3 {
-        assert!(!is_open(&cluster, place, &phone) && is_open(&cluster, place, &laptop), "at node {place}");
-        assert_eq!(ids(&cluster, place), [laptop.session.sid]);
+    for index in 0..3 {
+        assert!(!is_open(&cluster, index, &phone) && is_open(&cluster, index, &laptop), "at node {index}");
+        assert_eq!(ids(&cluster, index), [laptop.session.sid]);
     }
     let again = EndListedSession { user: "alice".into(), sid: phone.session.sid };
     assert_eq!(cluster.ask(0, again), Ok(()), "who presses twice hears of no mistake");
 }
 
 #[test]
-fn nobody_ends_the_session_of_somebody_else() {
+fn user_cannot_end_another_users_session() {
     let mut cluster = Cluster::of(1);
     let password = Some(Password::Plain("secret".to_owned().into()));
     let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
@@ -84,7 +86,7 @@ fn nobody_ends_the_session_of_somebody_else() {
 }
 
 #[test]
-fn a_session_can_be_ended_at_a_node_to_which_its_line_is_still_on_the_way() {
+fn session_can_be_ended_before_its_listing_replicates() {
     let mut cluster = Cluster::of(2);
     sign_in(&mut cluster, 1);
     cluster.run_ms(10_000);
@@ -97,7 +99,7 @@ fn a_session_can_be_ended_at_a_node_to_which_its_line_is_still_on_the_way() {
 }
 
 #[test]
-fn of_more_sessions_than_the_list_takes_the_oldest_leave_it_and_stay_open() {
+fn full_list_drops_oldest_sessions_without_ending_them() {
     let mut cluster = Cluster::of(2);
     let mut all = Vec::new();
     for number in 0..MAX_LISTED + 8 {
@@ -106,11 +108,11 @@ fn of_more_sessions_than_the_list_takes_the_oldest_leave_it_and_stay_open() {
     }
     let latest: Vec<[u8; 16]> = all.iter().rev().take(MAX_LISTED).map(|one| one.session.sid).collect();
     let sub = all[0].session.sub;
-    for place in 0..2 {
-        assert_eq!(ids(&cluster, place), latest);
-        let value = cluster.nodes[place].view.entries.get(&list_of(sub)).expect("she has a list");
+    for index in 0..2 {
+        assert_eq!(ids(&cluster, index), latest);
+        let value = cluster.nodes[index].view.entries.get(&list_entry_id(sub)).expect("she has a list");
         assert!(value.bytes().len() <= 64 * MAX_LISTED, "{} bytes", value.bytes().len());
-        assert!(all.iter().all(|session| is_open(&cluster, place, session)));
+        assert!(all.iter().all(|session| is_open(&cluster, index, session)));
     }
 }
 
@@ -126,7 +128,7 @@ fn a_session_leaves_the_list_when_it_expires() {
     cluster.run_ms(25_000);
     assert_eq!(ids(&cluster, 0), [second.session.sid]);
     sign_in(&mut cluster, 0);
-    let list = list_of(first.session.sub);
+    let list = list_entry_id(first.session.sub);
     let bytes = cluster.nodes[0].view.entries.get(&list).expect("she has a list").bytes();
     let has = |sid: [u8; 16]| bytes.windows(16).any(|part| part == sid);
     assert!(has(second.session.sid) && !has(first.session.sid), "whoever writes clears up");
@@ -167,7 +169,7 @@ fn the_end_of_all_sessions_empties_the_list() {
 }
 
 #[test]
-fn a_session_that_nobody_listed_is_as_good_as_any_other() {
+fn unlisted_session_is_valid() {
     let mut cluster = Cluster::of(2);
     let session = log_in(&mut cluster, 0);
     cluster.run_ms(5_000);
@@ -178,7 +180,7 @@ fn a_session_that_nobody_listed_is_as_good_as_any_other() {
 }
 
 #[test]
-fn an_older_node_between_two_others_passes_the_list_on_and_signs_people_in() {
+fn older_node_relays_session_lists_and_signs_users_in() {
     let mut cluster = Cluster::of(3);
     cluster.split(0, 2, true);
     let becomes = |cluster: &mut Cluster, without: Without| {
@@ -198,7 +200,7 @@ fn an_older_node_between_two_others_passes_the_list_on_and_signs_people_in() {
     assert_eq!(ids(&cluster, 2), ids(&cluster, 0));
     cluster.ask(2, EndListedSession { user: "alice".into(), sid: first.session.sid }).expect("it is listed");
     cluster.run_ms(10_000);
-    assert!((0..3).all(|place| !is_open(&cluster, place, &first)), "also where nobody knows the list");
+    assert!((0..3).all(|index| !is_open(&cluster, index, &first)), "also where nobody knows the list");
     becomes(&mut cluster, Without::default());
     assert_eq!(ids(&cluster, 1), [last.session.sid], "what it kept can be read after its update");
 }
@@ -219,11 +221,11 @@ fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
 proptest! {
     /// Nodes receive sign-ins in any order, and some more than once.
     #[test]
-    fn lists_come_to_the_same_in_whatever_order_they_are_joined(
+    fn list_join_is_independent_of_order(
         lines in proptest::collection::vec((0_u8..70, 0_u64..60, 1_u64..90, any::<bool>()), 2..160),
         cut in any::<proptest::sample::Index>(),
     ) {
-        let (id, lines) = (list_of(Sub([1; 16])), lines.into_iter().map(line).collect::<Vec<_>>());
+        let (id, lines) = (list_entry_id(Sub([1; 16])), lines.into_iter().map(line).collect::<Vec<_>>());
         let all = |lines: &[EntryValue]| {
             let first = lines.first().cloned().unwrap_or_default();
             lines.iter().fold(first, |list, line| id.join(&list, line))

@@ -1,21 +1,22 @@
-//! Names as phones, password managers, macOS, copied text and keyboards of many languages write them, and whom each of them means.
+//! Tests name normalization and user lookup with input from phones, password managers, macOS, pasted text and
+//! international keyboards.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{AddUser, EditUser, Password, take_up};
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question, Refusal, Work, Worked};
+use symbolon_core::admin::{AddUser, EditUser, Password, import_users_file};
 use symbolon_core::config::StaticUser;
-use symbolon_core::login::{LogIn, Passed};
-use symbolon_core::state::name::{email_address, form, new_login_name, password_form};
-use symbolon_core::state::{Aliases, CellId, Credential, PeopleSlice, Profile, Sub};
+use symbolon_core::login::{FirstFactorResult, LogIn};
+use symbolon_core::request::{Change, Context, Outcome, Question, Refusal, Work, WorkResult, WorkResults};
+use symbolon_core::state::name::{email_address, new_login_name, normalize_name, normalize_password};
+use symbolon_core::state::{CellId, Credential, Profile, Sub, UserNameIndex, UserRange};
 
 use crate::oauth_fixture::*;
 
 /// Pairs of a name as typed and its normalized form.
 const FORMS: &[(&str, &str)] = &[
     ("eva", "eva"),
-    // A phone begins a sentence with a capital letter, and adds a blank behind a word that it completed.
+    // Phones capitalize the first letter, and add a space after a completed word.
     ("Eva ", "eva"),
     ("EVA", "eva"),
     // Copied from a table, a mail, a page, and a file with a byte order mark.
@@ -57,26 +58,26 @@ const FORMS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn a_name_has_one_form() {
+fn name_variants_normalize_to_one_form() {
     for (typed, expected) in FORMS {
-        assert_eq!(form(typed), *expected, "{typed:?}");
+        assert_eq!(normalize_name(typed), *expected, "{typed:?}");
     }
 }
 
 #[test]
-fn a_form_is_its_own_form() {
+fn normalization_is_idempotent() {
     // The Unicode ranges in which letters have case, combining marks or equivalents.
     let letters = ['\0'..='\u{33ff}', '\u{a640}'..='\u{abff}', '\u{f900}'..='\u{ffff}', '\u{10400}'..='\u{118ff}'];
     for char in letters.into_iter().flatten() {
         for text in [format!("{char}"), format!("A{char}\u{301}Σ")] {
-            let once = form(&text);
-            assert_eq!(form(&once), once, "{text:?}");
+            let once = normalize_name(&text);
+            assert_eq!(normalize_name(&once), once, "{text:?}");
         }
     }
 }
 
 #[test]
-fn new_names_are_what_everybody_sees() {
+fn new_names_contain_only_visible_characters() {
     for (typed, expected) in [("Eva ", "eva"), ("\u{feff}Jo\u{308}rg\u{200b}", "jörg"), ("CORP\\Eva", "corp\\eva")] {
         assert_eq!(new_login_name(typed).as_deref(), Ok(expected), "{typed:?}");
     }
@@ -90,7 +91,7 @@ fn new_names_are_what_everybody_sees() {
 }
 
 #[test]
-fn an_address_is_one_address() {
+fn email_must_be_a_single_address() {
     for typed in ["eva@example.org", " eva@example.org\n", "\u{200b}eva@example.org", "eva@example.org\u{a0}"] {
         assert_eq!(email_address(typed).as_deref(), Ok("eva@example.org"), "{typed:?}");
     }
@@ -128,20 +129,20 @@ fn a_password_has_one_form_and_keeps_all_its_letters() {
         ("\u{1112}\u{1161}\u{11ab}", "한"),
         ("ｅｖａ\t", "ｅｖａ\t"),
     ] {
-        assert_eq!(&*password_form(typed), expected, "{typed:?}");
+        assert_eq!(&*normalize_password(typed), expected, "{typed:?}");
     }
 }
 
-/// People with passwords here. The hash of a password is the password.
-struct People(World);
+/// Users with local passwords. A password is its own hash.
+struct Users(World);
 
-impl People {
-    fn new() -> People {
-        People(World::new())
+impl Users {
+    fn new() -> Users {
+        Users(World::new())
     }
 
     /// Adds a user under exactly this name, not normalized, as older builds and the users file do.
-    fn has(mut self, name: &str, profile: Json) -> People {
+    fn with_user(mut self, name: &str, profile: Json) -> Users {
         let sub = Sub::random(*self.0.crypto.bytes::<16>());
         self.0.put(name, &serde_json::from_value::<Profile>(profile).expect("a profile"));
         self.0.put(name, &sub);
@@ -150,26 +151,28 @@ impl People {
     }
 
     fn ask<Q: Question>(&mut self, question: &Q) -> (Q::Answer, usize) {
-        let (mut known, mut hashes) = (Known::default(), 0);
+        let (mut known, mut hashes) = (WorkResults::default(), 0);
         loop {
             let (state, crypto) = (&self.0.view, &self.0.crypto);
             match question.decide(&Context { state, known: &known, now: self.0.reading(), crypto }) {
                 Outcome::Done { answer, changes } => {
-                    self.carry_out(changes);
+                    self.apply(changes);
                     return (answer, hashes);
                 }
                 Outcome::Missing(_, answer) => return (answer, hashes),
                 Outcome::Work(Work::VerifyPassword { password, hash }) => {
                     hashes += 1;
-                    known.learn(Worked::Verified { matches: *password == hash, hash });
+                    known.learn(WorkResult::Verified { matches: *password == hash, hash });
                 }
-                Outcome::Work(Work::HashPassword { password }) => known.learn(Worked::Hashed(password.to_string())),
+                Outcome::Work(Work::HashPassword { password }) => {
+                    known.learn(WorkResult::Hashed(password.to_string()))
+                }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
         }
     }
 
-    fn carry_out(&mut self, changes: Vec<Change>) {
+    fn apply(&mut self, changes: Vec<Change>) {
         for change in changes {
             if let Change::Put(CellId { collection, id }, value) = change {
                 self.0.put_value(collection, &id, value);
@@ -182,7 +185,7 @@ impl People {
         let question = LogIn { username: typed.into(), password: format!("of {password_of}").into() };
         let (answer, hashes) = self.ask(&question);
         assert_eq!(hashes, 1, "each name costs the same: {typed:?}");
-        answer.ok().and_then(Passed::signed_in).map(|logged_in| logged_in.session.user)
+        answer.ok().and_then(FirstFactorResult::signed_in).map(|logged_in| logged_in.session.user)
     }
 
     fn add(&mut self, typed: &str, profile: Json) -> Result<Sub, Refusal> {
@@ -192,19 +195,19 @@ impl People {
 }
 
 #[test]
-fn people_get_in_by_what_they_type() {
-    let mut people = People::new()
-        .has("eva", json!({ "email": "Eva.M@Example.org", "email_verified": true }))
-        .has("jörg", json!({ "email": "joerg@example.org" }))
-        .has("Zoë", json!({}))
-        .has("Max", json!({}))
-        .has("max", json!({}))
-        .has("Kim", json!({}))
-        .has("KIM", json!({}))
-        .has("tom", json!({ "email": "team@example.org", "email_verified": true }))
-        .has("tim", json!({ "email": "Team@example.org", "email_verified": true }))
-        .has("boss@example.org", json!({}))
-        .has("ben", json!({ "email": "boss@example.org", "email_verified": true }));
+fn sign_in_resolves_typed_names_and_addresses() {
+    let mut people = Users::new()
+        .with_user("eva", json!({ "email": "Eva.M@Example.org", "email_verified": true }))
+        .with_user("jörg", json!({ "email": "joerg@example.org" }))
+        .with_user("Zoë", json!({}))
+        .with_user("Max", json!({}))
+        .with_user("max", json!({}))
+        .with_user("Kim", json!({}))
+        .with_user("KIM", json!({}))
+        .with_user("tom", json!({ "email": "team@example.org", "email_verified": true }))
+        .with_user("tim", json!({ "email": "Team@example.org", "email_verified": true }))
+        .with_user("boss@example.org", json!({}))
+        .with_user("ben", json!({ "email": "boss@example.org", "email_verified": true }));
     for (typed, meant) in [
         ("eva", Some("eva")),
         ("Eva ", Some("eva")),
@@ -238,17 +241,17 @@ fn people_get_in_by_what_they_type() {
         assert_eq!(people.log_in(typed, meant.unwrap_or("eva")).as_deref(), meant, "{typed:?}");
     }
     assert_eq!(people.log_in("Eva", "jörg"), None, "it takes her own password");
-    assert_eq!(&*people.0.view.meant_user("eva.m@example.org "), "eva", "guesses count for her");
-    assert_eq!(&*people.0.view.meant_user("Nobody "), "nobody");
+    assert_eq!(&*people.0.view.resolve_login_name("eva.m@example.org "), "eva", "guesses count for her");
+    assert_eq!(&*people.0.view.resolve_login_name("Nobody "), "nobody");
 }
 
 #[test]
-fn people_are_searched_by_how_their_names_and_addresses_begin() {
-    let people = People::new()
-        .has("eva", json!({ "name": "Eva de la Cruz", "email": "e.cruz@example.org" }))
-        .has("jörg", json!({ "name": "Jörg Müller" }))
-        .has("Max", json!({ "name": "Maximilian Evans", "nickname": "eve" }))
-        .has("tom", json!({ "given_name": "Eva" }));
+fn user_search_matches_name_and_address_prefixes() {
+    let people = Users::new()
+        .with_user("eva", json!({ "name": "Eva de la Cruz", "email": "e.cruz@example.org" }))
+        .with_user("jörg", json!({ "name": "Jörg Müller" }))
+        .with_user("Max", json!({ "name": "Maximilian Evans", "nickname": "eve" }))
+        .with_user("tom", json!({ "given_name": "Eva" }));
     for (typed, after, found) in [
         ("", "", &["Max", "eva", "jörg", "tom"][..]),
         ("", "eva", &["jörg", "tom"]),
@@ -263,21 +266,21 @@ fn people_are_searched_by_how_their_names_and_addresses_begin() {
         ("ruz", "", &[]),
     ] {
         assert_eq!(
-            people.0.view.users_called(typed, &PeopleSlice::after(after)).collect::<Vec<_>>(),
+            people.0.view.users_matching(typed, &UserRange::after(after)).collect::<Vec<_>>(),
             found,
             "{typed:?} after {after:?}"
         );
         let one_by_one = ["Max", "eva", "jörg", "tom"].into_iter().filter(|user| *user > after);
         assert!(
-            one_by_one.filter(|user| people.0.view.answers_to(user, typed)).eq(found.iter().copied()),
+            one_by_one.filter(|user| people.0.view.user_matches(user, typed)).eq(found.iter().copied()),
             "{typed:?}"
         );
     }
 }
 
 #[test]
-fn an_address_that_changes_leads_where_it_belongs_now() {
-    let mut people = People::new().has("eva", json!({ "email": "eva@example.org", "email_verified": true }));
+fn changed_address_resolves_to_its_current_owner() {
+    let mut people = Users::new().with_user("eva", json!({ "email": "eva@example.org", "email_verified": true }));
     let edit = |name: &str, profile: Json| EditUser { name: name.into(), profile, password: None };
     people.ask(&edit("eva", json!({ "email": " new@example.org " }))).0.expect("blanks do not count");
     assert_eq!(people.0.view.find_user("eva@example.org"), None);
@@ -291,20 +294,20 @@ fn an_address_that_changes_leads_where_it_belongs_now() {
     people.ask(&edit("eva", json!({ "email_verified": false }))).0.expect("she is there");
     assert_eq!(people.0.view.find_user("new@example.org"), None);
     // A value that was accepted earlier is kept, and does not block other changes.
-    let mut people = People::new().has("ben", json!({ "email": "ben@example.org ", "email_verified": true }));
+    let mut people = Users::new().with_user("ben", json!({ "email": "ben@example.org ", "email_verified": true }));
     people.ask(&edit("ben", json!({ "nickname": "Ben" }))).0.expect("his address is not judged");
     assert_eq!(people.0.view.find_user("ben@example.org").as_deref(), Some("ben"));
 }
 
 #[test]
-fn the_index_of_a_store_is_that_of_its_changes() {
-    let mut people = People::new().has("Zoë", json!({}));
+fn rebuilt_index_matches_incremental_index() {
+    let mut people = Users::new().with_user("Zoë", json!({}));
     for number in 0..300 {
         let address = format!("person{number}@example.org");
-        people = people.has(&format!("p{number}"), json!({ "email": address, "email_verified": true }));
+        people = people.with_user(&format!("p{number}"), json!({ "email": address, "email_verified": true }));
     }
     let changed = people.0.view.clone();
-    people.0.view.aliases = Aliases::of(&people.0.view.cells);
+    people.0.view.aliases = UserNameIndex::of(&people.0.view.cells);
     for view in [&changed, &people.0.view] {
         assert_eq!(view.find_user("ZOË").as_deref(), Some("Zoë"));
         for number in 0..300 {
@@ -315,8 +318,8 @@ fn the_index_of_a_store_is_that_of_its_changes() {
 }
 
 #[test]
-fn new_users_have_names_in_their_form() {
-    let mut people = People::new().has("Zoë", json!({}));
+fn new_users_get_normalized_names() {
+    let mut people = Users::new().with_user("Zoë", json!({}));
     people.add("Jo\u{308}rg ", json!({})).expect("he is new");
     assert_eq!(people.0.view.user("jörg").expect("he is there").profile.name.as_deref(), Some("Jörg"));
     people.add("eva", json!({})).expect("she is new");
@@ -330,13 +333,13 @@ fn new_users_have_names_in_their_form() {
     assert!(matches!(people.add("b\u{200b}en", json!({})), Err(Refusal::Invalid(_))));
     let view = &people.0.view;
     for (name, is_free) in [("EVA", false), ("zoe\u{308}", false), ("ben", true), ("Ben", true)] {
-        assert_eq!(view.is_unheard_of(name), is_free, "{name}");
+        assert_eq!(view.is_name_unused(name), is_free, "{name}");
     }
 }
 
 #[test]
 fn names_of_the_users_file_stay_as_they_are() {
-    let mut people = People::new();
+    let mut people = Users::new();
     let user = |name: &str| StaticUser {
         name: name.into(),
         password_hash: format!("of {name}"),
@@ -345,30 +348,30 @@ fn names_of_the_users_file_stay_as_they_are() {
     };
     let config = std::sync::Arc::make_mut(&mut people.0.view.config);
     (config.users, config.admin_group) = (vec![user("Eva"), user("Jo\u{308}rg")], "Admins".into());
-    let changes = take_up(&people.0.view, NOW);
-    people.carry_out(changes);
-    assert!(take_up(&people.0.view, NOW).is_empty(), "each is taken up once");
+    let changes = import_users_file(&people.0.view, NOW);
+    people.apply(changes);
+    assert!(import_users_file(&people.0.view, NOW).is_empty(), "each is taken up once");
     let sub = Sub::of_file(&people.0.view.config.cluster, "Eva");
     assert_eq!(people.0.view.user("Eva").map(|user| user.sub), Some(sub));
     assert!(people.0.view.is_admin("Eva") && people.0.view.user("eva").is_none());
     for (typed, meant) in [("Eva", "Eva"), ("eva", "Eva"), ("jörg", "Jo\u{308}rg")] {
         assert_eq!(people.log_in(typed, meant).as_deref(), Some(meant), "{typed:?}");
     }
-    assert!(!people.0.view.is_unheard_of("EVA"));
+    assert!(!people.0.view.is_name_unused("EVA"));
 }
 
 #[test]
 fn the_users_file_adds_no_user_beside_one_with_the_same_normalized_name() {
     for (known, in_file) in [("eva", "Eva"), ("Eva", "eva"), ("Eva", "EVA"), ("jörg", "Jo\u{308}rg")] {
-        let mut people = People::new().has(known, json!({}));
+        let mut people = Users::new().with_user(known, json!({}));
         let groups = ["admins".to_owned()].into();
         let user = StaticUser { name: in_file.into(), password_hash: "of the file".into(), groups, protected: false };
         std::sync::Arc::make_mut(&mut people.0.view.config).users = vec![user];
-        let changes = take_up(&people.0.view, NOW);
-        people.carry_out(changes);
+        let changes = import_users_file(&people.0.view, NOW);
+        people.apply(changes);
         let view = &people.0.view;
         assert!(view.user(in_file).is_none() && !view.is_admin(known), "{in_file}");
         assert_eq!(view.find_user(in_file).as_deref(), Some(known));
-        assert!(take_up(view, NOW).is_empty(), "{in_file} is examined only once");
+        assert!(import_users_file(view, NOW).is_empty(), "{in_file} is examined only once");
     }
 }

@@ -1,4 +1,5 @@
-//! Two people who got one login name on two sides of a split: one of them keeps it, and nothing that was meant for the other.
+//! Tests two users created with the same login name during a partition: one keeps the name and inherits nothing from
+//! the other.
 
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EditGroup, EditUser, Password, SetMembership};
@@ -7,20 +8,20 @@ use symbolon_core::state::{Profile, Sub};
 
 use crate::common::cluster::*;
 
-fn add(cluster: &mut Cluster, place: usize, typed: &str, surname: &str, groups: &[&str]) -> Sub {
+fn add(cluster: &mut Cluster, index: usize, typed: &str, surname: &str, groups: &[&str]) -> Sub {
     let profile = json!({ "name": surname, "email": format!("{surname}@example.org"), "email_verified": true });
     let groups = groups.iter().map(|&group| group.to_owned()).collect();
     let password = Some(Password::Plain(format!("of {surname}").into()));
-    cluster.ask(place, AddUser { name: typed.into(), profile, groups, password }).expect("nobody has the name here")
+    cluster.ask(index, AddUser { name: typed.into(), profile, groups, password }).expect("nobody has the name here")
 }
 
-fn signs_in(cluster: &mut Cluster, place: usize, typed: &str, surname: &str) -> Option<String> {
+fn signs_in(cluster: &mut Cluster, index: usize, typed: &str, surname: &str) -> Option<String> {
     let question = LogIn { username: typed.into(), password: format!("of {surname}").into() };
-    cluster.ask(place, question).ok()?.signed_in().map(|logged_in| logged_in.session.user)
+    cluster.ask(index, question).ok()?.signed_in().map(|logged_in| logged_in.session.user)
 }
 
 #[test]
-fn of_two_people_with_one_name_each_has_their_own_or_nothing() {
+fn concurrent_users_with_one_name_share_no_data() {
     let mut cluster = Cluster::of(2);
     for group in ["berlin", "vienna"] {
         cluster.ask(0, EditGroup { name: group.into(), fields: json!({}) }).expect("a new group");
@@ -34,14 +35,14 @@ fn of_two_people_with_one_name_each_has_their_own_or_nothing() {
     cluster.ask(1, joins).expect("she and the group are there");
     cluster.split(0, 1, false);
     cluster.run_ms(10_000);
-    for place in [0, 1] {
-        let view = cluster.nodes[place].view.clone();
+    for index in [0, 1] {
+        let view = cluster.nodes[index].view.clone();
         let eva = view.user("eva").expect("she is there");
         assert_eq!((eva.sub, eva.profile.name.as_deref()), (schmidt, Some("schmidt")));
         assert_eq!(view.find_user("müller@example.org"), None, "that address is nobody's now");
         assert_eq!(view.find_user("schmidt@example.org").as_deref(), Some("eva"));
-        assert_eq!(signs_in(&mut cluster, place, "eva", "schmidt").as_deref(), Some("eva"));
-        assert_eq!(signs_in(&mut cluster, place, "eva", "müller"), None);
+        assert_eq!(signs_in(&mut cluster, index, "eva", "schmidt").as_deref(), Some("eva"));
+        assert_eq!(signs_in(&mut cluster, index, "eva", "müller"), None);
     }
     let groups = |cluster: &Cluster| cluster.nodes[0].view.groups_of("eva").collect::<Vec<_>>().join(" ");
     assert!(!groups(&cluster).contains("vienna"), "that was meant for the other one");
@@ -55,7 +56,7 @@ fn of_two_people_with_one_name_each_has_their_own_or_nothing() {
 }
 
 #[test]
-fn somebody_whose_profile_is_lost_is_still_there() {
+fn user_without_a_surviving_profile_still_exists() {
     let mut cluster = Cluster::of(1);
     add(&mut cluster, 0, "eva", "schmidt", &[]);
     let mut view = (*cluster.nodes[0].view).clone();
@@ -69,7 +70,7 @@ fn somebody_whose_profile_is_lost_is_still_there() {
 }
 
 #[test]
-fn who_was_added_elsewhere_a_moment_ago_gets_in_as_they_type() {
+fn user_just_added_on_a_peer_signs_in_with_unnormalized_name() {
     let mut cluster = Cluster::of(2);
     add(&mut cluster, 0, "Eva ", "schmidt", &[]);
     assert!(cluster.nodes[1].view.user("eva").is_none(), "nobody told the other node yet");

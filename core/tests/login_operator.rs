@@ -12,7 +12,7 @@ const REQUEST: Request<'_> =
     Request { node: [1; 16], method: "PUT", target: "/api/admin/scopes/read?wait=1", body: b"{}" };
 
 #[test]
-fn a_proof_is_good_for_its_request_alone() {
+fn operator_proof_is_valid_only_for_its_request() {
     let crypto = soft::crypto(Arc::new(SeededRandom::new([1; 32])));
     let (own, stranger) = (crypto.generate_signing_key().1, crypto.generate_signing_key().1);
     let key = |owner: &dyn SigningKey| crypto.ecdsa.verifying_key(&owner.public()).expect("a point");

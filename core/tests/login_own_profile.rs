@@ -33,8 +33,8 @@ fn request(cluster: &mut Cluster, session: &Session, address: &str) -> Result<St
     cluster.ask(0, request).map(|confirmation| value(&confirmation.link))
 }
 
-fn confirm(cluster: &mut Cluster, place: usize, link: &str) -> Result<Option<String>, EmailLinkFault> {
-    let confirmed = cluster.ask(place, ConfirmEmailChange { link: link.to_owned().into(), user: "eva".into() });
+fn confirm(cluster: &mut Cluster, index: usize, link: &str) -> Result<Option<String>, EmailLinkFault> {
+    let confirmed = cluster.ask(index, ConfirmEmailChange { link: link.to_owned().into(), user: "eva".into() });
     confirmed.map(|link| link.replaced)
 }
 

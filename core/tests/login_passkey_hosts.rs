@@ -1,10 +1,10 @@
 //! Passkeys as the only sign-in method or second factor, before and after the issuer's host name changes.
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, EditClient, Password, ResetFactors, Verdict, Why};
-use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::admin::{AccessExplanation, AddUser, EditClient, ExplainAccess, Password, ResetFactors};
 use symbolon_core::config::Config;
 use symbolon_core::login::*;
+use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{DenialReason, Passkey, PasskeyLockout};
 use zeroize::Zeroizing;
 
@@ -19,13 +19,13 @@ fn secret(text: &str) -> Zeroizing<String> {
 }
 
 /// One node with the user eva, and an app that requires two factors.
-struct World {
+struct Fixture {
     cluster: Cluster,
     app: String,
 }
 
-impl World {
-    fn new(password: Option<&str>) -> World {
+impl Fixture {
+    fn new(password: Option<&str>) -> Fixture {
         let mut cluster = Cluster::of(1);
         let profile = json!({ "email": "eva@example.org", "email_verified": true });
         let password = password.map(|password| Password::Plain(secret(password)));
@@ -34,12 +34,12 @@ impl World {
         let rule = EditClient { id: app.clone(), profile: json!({ "second_factor": "required" }) };
         cluster.ask(0, rule).expect("a valid rule");
         cluster.run_ms(5_000);
-        World { cluster, app }
+        Fixture { cluster, app }
     }
 
     /// Eva has a password, and a passkey as her second factor. Also returns her recovery codes.
-    fn with_second_factor() -> (World, Codes) {
-        let mut world = World::new(Some(PASSWORD));
+    fn with_second_factor() -> (Fixture, PlainRecoveryCodes) {
+        let mut world = Fixture::new(Some(PASSWORD));
         let session = world.log_in().signed_in().expect("she has no second factor yet").session;
         world.add_passkey(&session, &mut SoftwareKey::new(7, HOST));
         let codes = world.cluster.ask(0, NewRecoveryCodes { session }).expect("she has a passkey");
@@ -66,24 +66,25 @@ impl World {
     }
 
     fn add_passkey(&mut self, session: &Session, key: &mut SoftwareKey) {
-        let answer =
-            key.create(&self.cluster.ask(0, NewPasskey { session: session.clone() }).expect("a fresh session"));
+        let answer = key.create(
+            &self.cluster.ask(0, BeginPasskeyRegistration { session: session.clone() }).expect("a fresh session"),
+        );
         self.cluster
             .ask(0, AddPasskey { session: session.clone(), name: String::new(), answer })
             .expect("a valid answer");
     }
 
-    fn log_in(&mut self) -> Passed {
+    fn log_in(&mut self) -> FirstFactorResult {
         self.cluster.ask(0, LogIn { username: "eva".into(), password: secret(PASSWORD) }).expect("her password")
     }
 
     fn ticket(&mut self) -> Zeroizing<String> {
-        let Passed::Half(ticket) = self.log_in() else { panic!("the password alone signed her in") };
+        let FirstFactorResult::Half(ticket) = self.log_in() else { panic!("the password alone signed her in") };
         ticket.0
     }
 
-    fn verdict(&mut self) -> Verdict {
-        self.cluster.ask(0, Why { user: "eva".into(), client: self.app.clone() }).expect("the app exists")
+    fn verdict(&mut self) -> AccessExplanation {
+        self.cluster.ask(0, ExplainAccess { user: "eva".into(), client: self.app.clone() }).expect("the app exists")
     }
 
     fn gets_reset_mail(&mut self) -> bool {
@@ -93,7 +94,7 @@ impl World {
 
 #[test]
 fn passkey_only_user_meets_a_two_factor_rule_until_they_have_a_password() {
-    let mut world = World::new(None);
+    let mut world = Fixture::new(None);
     assert_eq!(world.verdict().barred, Some(DenialReason::NoSecondFactor));
     let session = world.accept_invitation(&mut SoftwareKey::new(7, HOST)).expect("a verified passkey");
     assert_eq!(session.amr, ["hwk", "mfa"]);
@@ -105,7 +106,7 @@ fn passkey_only_user_meets_a_two_factor_rule_until_they_have_a_password() {
 
 #[test]
 fn invitation_rejects_a_passkey_without_user_verification() {
-    let (mut world, mut key) = (World::new(None), SoftwareKey::new(7, HOST));
+    let (mut world, mut key) = (Fixture::new(None), SoftwareKey::new(7, HOST));
     key.verifies = false;
     let refused = world.accept_invitation(&mut key);
     assert!(matches!(refused, Err(LinkFault::Account(AccountFault::Login(LoginFault::Passkey(_))))), "{refused:?}");
@@ -114,7 +115,7 @@ fn invitation_rejects_a_passkey_without_user_verification() {
 
 #[test]
 fn adding_a_passkey_ends_no_session_and_removing_it_does() {
-    let (mut world, mut key) = (World::new(Some(PASSWORD)), SoftwareKey::new(7, HOST));
+    let (mut world, mut key) = (Fixture::new(Some(PASSWORD)), SoftwareKey::new(7, HOST));
     let [own, other] = [(); 2].map(|()| world.log_in().signed_in().expect("no second factor"));
     world.add_passkey(&own.session, &mut key);
     assert!(world.cluster.ask(0, OpenSession { cookie: other.cookie.clone() }).is_ok());
@@ -127,7 +128,7 @@ fn adding_a_passkey_ends_no_session_and_removing_it_does() {
 
 #[test]
 fn passkey_counts_as_a_sign_in_method_only_on_its_own_host() {
-    let mut world = World::new(None);
+    let mut world = Fixture::new(None);
     world.accept_invitation(&mut SoftwareKey::new(7, HOST)).expect("a verified passkey");
     for (issuer, is_usable) in [
         ("https://issuer.example:8443/auth", true),
@@ -148,7 +149,7 @@ fn passkey_counts_as_a_sign_in_method_only_on_its_own_host() {
 
 #[test]
 fn unusable_passkey_does_not_allow_removing_the_only_usable_one() {
-    let mut world = World::new(None);
+    let mut world = Fixture::new(None);
     let (mut old, mut new) = (SoftwareKey::new(7, HOST), SoftwareKey::new(8, "new.example"));
     world.accept_invitation(&mut old).expect("a verified passkey");
     world.move_to("https://new.example");
@@ -161,7 +162,7 @@ fn unusable_passkey_does_not_allow_removing_the_only_usable_one() {
 
 #[test]
 fn passkey_without_a_recorded_host_is_presumed_usable() {
-    let mut world = World::new(None);
+    let mut world = Fixture::new(None);
     world.accept_invitation(&mut SoftwareKey::new(7, HOST)).expect("a verified passkey");
     let older = Passkey { rp_id: None, ..world.cluster.nodes[0].view.passkeys("eva")[0].clone() };
     for (issuer, is_usable) in [("https://new.example", true), ("https://192.0.2.1", false)] {
@@ -172,7 +173,7 @@ fn passkey_without_a_recorded_host_is_presumed_usable() {
 
 #[test]
 fn unusable_second_factor_requires_a_recovery_code_even_after_its_removal() {
-    let (mut world, codes) = World::with_second_factor();
+    let (mut world, codes) = Fixture::with_second_factor();
     world.move_to("https://new.example");
     assert_eq!(world.verdict().lockout, Some(PasskeyLockout::SecondFactor));
     assert!(world.verdict().sentence().contains("symbolon user reset-factors eva"));
@@ -184,7 +185,7 @@ fn unusable_second_factor_requires_a_recovery_code_even_after_its_removal() {
     assert_eq!(world.cluster.ask(0, by_link), Err(LinkFault::SecondFactorFirst));
 
     let proof = FactorProof::Code(codes[0].clone());
-    let session = world.cluster.ask(0, ShowSecondFactor { ticket, proof }).expect("her code").session;
+    let session = world.cluster.ask(0, VerifySecondFactor { ticket, proof }).expect("her code").session;
     let removal = RemovePasskey { session: session.clone(), credential: SoftwareKey::new(7, HOST).credential };
     world.cluster.ask(0, removal).expect("a full sign-in");
     let session = world.cluster.ask(0, ContinueSession { session }).expect("it seals").session;
@@ -195,17 +196,17 @@ fn unusable_second_factor_requires_a_recovery_code_even_after_its_removal() {
 
 #[test]
 fn resetting_an_unusable_second_factor_closes_apps_that_require_one() {
-    let (mut world, _) = World::with_second_factor();
+    let (mut world, _) = Fixture::with_second_factor();
     world.move_to("https://new.example");
     world.cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
     assert!(world.log_in().signed_in().is_some());
-    let Verdict { barred, lockout, .. } = world.verdict();
+    let AccessExplanation { barred, lockout, .. } = world.verdict();
     assert_eq!((barred, lockout), (Some(DenialReason::NoSecondFactor), None));
 }
 
 #[test]
 fn why_answers_no_while_the_only_passkey_is_unusable() {
-    let mut world = World::new(None);
+    let mut world = Fixture::new(None);
     world.accept_invitation(&mut SoftwareKey::new(7, HOST)).expect("a verified passkey");
     let edit = EditClient { id: world.app.clone(), profile: json!({ "second_factor": null }) };
     world.cluster.ask(0, edit).expect("the app exists");

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
-use symbolon_core::ask::{Attested, Change, Context, Known, Outcome, Question, Worked};
 use symbolon_core::config::{Config, Upstream};
 use symbolon_core::login::*;
+use symbolon_core::request::{Change, Context, DirectoryResponse, Outcome, Question, WorkResult, WorkResults};
 use symbolon_core::state::Credential;
 use symbolon_core::time::Wall;
 
@@ -14,7 +14,7 @@ use crate::common::cluster::{Cluster, Write};
 use crate::login_app_passwords::{add_ldap_app, request};
 
 /// A question whose directory lookup has this answer.
-struct WithAnswer<Q>(Q, Attested);
+struct WithAnswer<Q>(Q, DirectoryResponse);
 
 impl<Q: Question> Question for WithAnswer<Q> {
     type Answer = Q::Answer;
@@ -22,10 +22,10 @@ impl<Q: Question> Question for WithAnswer<Q> {
     const NAME: &'static str = Q::NAME;
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
-        let mut known = Known::from(vec![Worked::Attested(self.1.clone())]);
+        let mut known = WorkResults::from(vec![WorkResult::Attested(self.1.clone())]);
         loop {
             match self.0.decide(&Context { known: &known, ..*on }) {
-                Outcome::Missing(wanted, _) if !known.is_nowhere(&wanted) => known.learn_nowhere(wanted),
+                Outcome::Missing(wanted, _) if !known.is_not_found(&wanted) => known.record_not_found(wanted),
                 outcome => return outcome,
             }
         }
@@ -58,9 +58,9 @@ impl Fixture {
             groups: vec![("it".into(), "staff".into()), ("sales".into(), "sellers".into())],
             ..Upstream::default()
         };
-        for place in 0..nodes {
-            let config = Config::clone(&cluster.nodes[place].config);
-            cluster.reconfigure(place, Config { directory: Some(directory.clone()), ..config });
+        for index in 0..nodes {
+            let config = Config::clone(&cluster.nodes[index].config);
+            cluster.reconfigure(index, Config { directory: Some(directory.clone()), ..config });
         }
         let mut fixture = Fixture { cluster, directory: BTreeMap::new(), cookies: Vec::new() };
         for number in 0..users {
@@ -77,37 +77,37 @@ impl Fixture {
         passed.signed_in().expect("no second factor").cookie.to_string()
     }
 
-    fn answer(&self, subject: &str) -> Attested {
+    fn answer(&self, subject: &str) -> DirectoryResponse {
         match self.directory.get(subject) {
             Some(DirectoryAccount::Active(Some(claims))) => {
-                Attested::Person { subject: subject.into(), claims: claims.clone() }
+                DirectoryResponse::Person { subject: subject.into(), claims: claims.clone() }
             }
-            Some(DirectoryAccount::Active(None)) => Attested::Silent,
-            Some(DirectoryAccount::Locked) | None => Attested::Nobody,
+            Some(DirectoryAccount::Active(None)) => DirectoryResponse::Silent,
+            Some(DirectoryAccount::Locked) | None => DirectoryResponse::Nobody,
         }
     }
 
     /// Surveys all users. The directory fails after `batches` answers.
-    fn survey(&self, place: usize, accepted: usize, batches: usize) -> RecheckPlan {
-        let (view, mut recheck, mut answered) = (&self.cluster.nodes[place].view, Recheck::default(), 0);
+    fn survey(&self, index: usize, accepted: usize, batches: usize) -> RecheckPlan {
+        let (view, mut recheck, mut answered) = (&self.cluster.nodes[index].view, Recheck::default(), 0);
         while let Some(subjects) = recheck.next_batch(view) {
             assert!(subjects.len() <= 100);
             let batch =
                 DirectoryBatch { accounts: self.directory.clone(), is_directory_empty: self.directory.is_empty() };
-            recheck.receive(view, self.cluster.now(place).wall, (answered < batches).then_some(batch));
+            recheck.receive(view, self.cluster.now(index).wall, (answered < batches).then_some(batch));
             answered += 1;
         }
         recheck.finish(accepted)
     }
 
-    fn apply(&mut self, place: usize, plan: RecheckPlan) -> Vec<Rechecked> {
+    fn apply(&mut self, index: usize, plan: RecheckPlan) -> Vec<RecheckOutcome> {
         let questions = plan.users.into_iter().map(|user| RecheckUser { answer: self.answer(&user.subject), user });
-        Vec::from_iter(questions).into_iter().map(|question| self.cluster.ask(place, question)).collect()
+        Vec::from_iter(questions).into_iter().map(|question| self.cluster.ask(index, question)).collect()
     }
 
-    fn recheck(&mut self, place: usize) -> Vec<Rechecked> {
-        let plan = self.survey(place, 0, usize::MAX);
-        self.apply(place, plan)
+    fn recheck(&mut self, index: usize) -> Vec<RecheckOutcome> {
+        let plan = self.survey(index, 0, usize::MAX);
+        self.apply(index, plan)
     }
 
     fn opens(&mut self, cookie: &str) -> bool {
@@ -181,9 +181,9 @@ fn removal_is_written_once_in_a_cluster_and_no_longer_counts_as_missing() {
         fixture.directory.remove(&name(number));
         fixture.cluster.run_ms(5000);
         let concurrent = fixture.survey(1, 0, usize::MAX);
-        assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+        assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
         fixture.cluster.run_ms(5000);
-        assert_eq!(fixture.apply(1, concurrent), [Rechecked::Unchanged]);
+        assert_eq!(fixture.apply(1, concurrent), [RecheckOutcome::Unchanged]);
         assert_eq!((fixture.recheck(0), fixture.recheck(1)), (vec![], vec![]));
         assert!(fixture.cluster.nodes[1].view.user(&name(number)).is_some_and(|user| !user.is_disabled));
     }
@@ -195,12 +195,12 @@ fn removal_is_written_once_in_a_cluster_and_no_longer_counts_as_missing() {
 fn restored_user_signs_in_again_and_can_be_revoked_again_before_the_next_recheck() {
     let mut fixture = Fixture::new(1, 2);
     fixture.directory.insert(name(0), DirectoryAccount::Locked);
-    assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+    assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
     let cookie = fixture.restore_and_sign_in(0);
     assert!(fixture.opens(&cookie) && fixture.is_staff(0));
     assert_eq!(fixture.signed_in(), [false, true]);
     fixture.directory.insert(name(0), DirectoryAccount::Locked);
-    assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+    assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
     assert!(!fixture.opens(&cookie));
 }
 
@@ -211,7 +211,7 @@ fn stopped_recheck_acts_only_on_locked_accounts() {
         (name(0), DirectoryAccount::Locked),
         (name(1), DirectoryAccount::Active(Some(claims(1, &[])))),
     ]);
-    assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+    assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
     assert_eq!(fixture.signed_in(), [false, true, true, true]);
     assert!(fixture.is_staff(1));
 }
@@ -246,7 +246,7 @@ fn confirming_missing_users_signs_them_out_but_does_not_confirm_deferred_removal
     (2..4).for_each(|number| fixture.set_groups(number, &[]));
     let plan = fixture.survey(0, 2, usize::MAX);
     assert_eq!(plan.removals_deferred, 2);
-    assert_eq!(fixture.apply(0, plan), [Rechecked::Revoked; 2]);
+    assert_eq!(fixture.apply(0, plan), [RecheckOutcome::Revoked; 2]);
     assert_eq!([0, 1, 2, 3].map(|number| fixture.is_staff(number)), [false, false, true, true]);
 }
 
@@ -256,7 +256,7 @@ fn removing_all_groups_requires_both_lookups_to_agree() {
     fixture.set_groups(0, &["it", "sales"]);
     let plan = fixture.survey(0, 0, usize::MAX);
     fixture.set_groups(0, &[]);
-    assert_eq!(fixture.apply(0, plan), [Rechecked::Unchanged]);
+    assert_eq!(fixture.apply(0, plan), [RecheckOutcome::Unchanged]);
     assert!(fixture.is_staff(0));
 }
 
@@ -283,7 +283,7 @@ fn revoking_requires_both_lookups_to_agree_and_no_local_password() {
     let sub = fixture.cluster.nodes[0].view.user(&name(2)).expect("a user").sub;
     let password = Change::put(name(2), &Credential::new("local".into(), Wall(0), sub)).expect("a valid value");
     fixture.cluster.ask(0, Write(vec![password]));
-    assert_eq!(fixture.apply(0, plan), [Rechecked::Unchanged; 4]);
+    assert_eq!(fixture.apply(0, plan), [RecheckOutcome::Unchanged; 4]);
     assert_eq!(fixture.signed_in(), [true; 4]);
 }
 

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::admin::{EndListedSession, EndSession};
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question, at_once};
 use symbolon_core::config::{Config, MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE, MAX_STAY_TTL};
 use symbolon_core::login::{
-    KeepInBrowser, ListSession, LogIn, LoggedIn, OpenSession, RenewSession, Renewed, Session, session,
+    IssueBrowserSession, IssuedSession, ListSession, LogIn, OpenSession, RenewSession, RenewedSession, Session,
+    session,
 };
-use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn, Leaving, SignOut};
+use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn, LogoutOutcome, SignOut};
+use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults, try_from_view};
 use symbolon_core::state::{Capability, Client, EntryId, Profile, SessionClients, Sub};
 use symbolon_core::testkit::{PASSWORD, USER};
 
@@ -29,18 +30,18 @@ fn ask<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
             Change::Void { entry, expiry, .. } => {
                 flow.world.view.entries.insert(expiry, entry, Default::default());
             }
-            change => flow.carry_out(vec![change]),
+            change => flow.apply(vec![change]),
         }
     }
     answer
 }
 
 /// Signs in with a passkey in the browser of the flow, which keeps the new cookie.
-fn sign_in_as(flow: &mut Flow, (user, sub): (&str, Sub), stays: bool) -> Renewed {
-    let (known, world) = (Known::default(), &flow.world);
+fn sign_in_as(flow: &mut Flow, (user, sub): (&str, Sub), stays: bool) -> RenewedSession {
+    let (known, world) = (WorkResults::default(), &flow.world);
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-    let (_, session) = session::seal(&on, user, sub, &["hwk", "mfa"]).expect("there is a wrapping key");
-    let session = ask(flow, KeepInBrowser { session, stays }).expect("the node is ready").session;
+    let (_, session) = session::issue(&on, user, sub, &["hwk", "mfa"]).expect("there is a wrapping key");
+    let session = ask(flow, IssueBrowserSession { session, stays }).expect("the node is ready").session;
     let former = flow.cookie.clone().into();
     let renewed = ask(flow, RenewSession { session, former }).expect("the node is ready");
     flow.cookie = renewed.logged_in.cookie.to_string();
@@ -60,7 +61,7 @@ fn same_user_continues_the_session_and_the_former_cookie_gains_nothing() {
     let mut flow = Flow::new();
     let (first, first_cookie) = (flow.session(), flow.cookie.clone());
     flow.world.now = later(HOUR_S);
-    let Renewed { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), true);
+    let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), true);
     let second = flow.session();
     assert_eq!((&logged_in.session, replaced), (&second, None));
     assert_eq!((second.sid, second.began, second.authenticated), (first.sid, NOW, later(HOUR_S)));
@@ -94,7 +95,7 @@ fn other_sign_ins_start_a_new_session_and_replace_only_an_open_one() {
         flow.world.put("adam", &ADAM);
         let former = flow.session();
         prepare(&mut flow);
-        let Renewed { logged_in, replaced } = sign_in_as(&mut flow, user, false);
+        let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, user, false);
         assert_ne!(logged_in.session.sid, former.sid, "{case}");
         assert_eq!(replaced, is_replaced.then_some(former), "{case}");
     }
@@ -106,7 +107,7 @@ fn a_session_is_replaced_instead_of_extended_beyond_its_maximum_age() {
     let first = sign_in(&mut flow, true);
     for (day, is_continued) in [(20, true), (31, true), (32, false)] {
         flow.world.now = later(day * DAY_S);
-        let Renewed { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), true);
+        let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), true);
         assert_eq!(
             (logged_in.session.sid == first.sid, replaced.is_none()),
             (is_continued, is_continued),
@@ -144,8 +145,8 @@ fn an_expired_cookie_still_signs_out_while_an_earlier_one_is_valid() {
     flow.world.now = later(9 * HOUR_S);
     assert_eq!(open(&mut flow, &cookie), None);
     let leaving = ask(&mut flow, SignOut { query: String::new(), cookie: Some(cookie.into()) });
-    assert!(matches!(leaving, Leaving::Ask(session) if session.sid == sid));
-    let Renewed { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), false);
+    assert!(matches!(leaving, LogoutOutcome::Ask(session) if session.sid == sid));
+    let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), false);
     assert_ne!(logged_in.session.sid, sid);
     assert_eq!(replaced.map(|session| session.sid), Some(sid));
 }
@@ -158,9 +159,9 @@ fn the_record_of_clients_is_extended_even_where_it_has_not_arrived() {
         flow.world.register("web", Client { backchannel_logout_uri: Some("https://app.example/out".into()), ..web });
         let visit = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
         let Outcome::Done { changes, .. } = flow.world.decide(&visit) else { panic!("it is decided") };
-        flow.carry_out(if has_arrived { changes.clone() } else { Vec::new() });
+        flow.apply(if has_arrived { changes.clone() } else { Vec::new() });
         let session = sign_in(&mut flow, true);
-        flow.carry_out(changes);
+        flow.apply(changes);
         let view = &flow.world.view;
         assert_eq!(view.entries.expiry(&SessionClients::entry(session.sid)), Some(session.expires));
         assert!(view.session_clients(session.sid).is_some_and(|clients| clients.apps.contains_key("web")));
@@ -174,7 +175,7 @@ fn the_proof_of_a_fresh_sign_in_is_valid_only_with_the_new_cookie() {
     flow.world.now = later(60);
     let session = sign_in(&mut flow, false);
     let proven = ask(&mut flow, ConfirmSignIn { query, session }).expect("the node can sign");
-    assert_eq!(flow.back(&proven, true)[0].0, "code");
+    assert_eq!(flow.redirect_params(&proven, true)[0].0, "code");
     flow.cookie = former;
     assert!(matches!(flow.authorize(&proven, true), Authorization::SignIn { .. }));
 }
@@ -191,9 +192,9 @@ fn an_id_token_without_sid_is_a_hint_for_the_continued_session_only() {
     };
     flow.world.now = later(60);
     sign_in(&mut flow, false);
-    assert!(matches!(leave(&mut flow), Leaving::AtOnce(Some(_), None)));
+    assert!(matches!(leave(&mut flow), LogoutOutcome::AtOnce(Some(_), None)));
     flow.cookie = Flow::sign_in(&flow.world);
-    assert!(matches!(leave(&mut flow), Leaving::Ask(_)));
+    assert!(matches!(leave(&mut flow), LogoutOutcome::Ask(_)));
 }
 
 #[test]
@@ -208,19 +209,19 @@ fn all_cookies_expire_together_while_a_member_runs_an_older_build() {
     let mut log_in = |stays| {
         let passed = cluster.ask(0, LogIn { username: USER.into(), password: PASSWORD.to_owned().into() });
         let session = passed.expect("the password is right").signed_in().expect("no second factor").session;
-        cluster.ask(0, KeepInBrowser { session, stays }).expect("the node is ready")
+        cluster.ask(0, IssueBrowserSession { session, stays }).expect("the node is ready")
     };
     let (first, second) = (log_in(false), log_in(true));
     assert!(second.session.expires > first.session.expires.after(Duration::from_secs(DAY_S)));
     let question = RenewSession { session: second.session, former: first.cookie };
-    let LoggedIn { cookie, session } = cluster.ask(0, question).expect("the node is ready").logged_in;
+    let IssuedSession { cookie, session } = cluster.ask(0, question).expect("the node is ready").logged_in;
     assert_eq!((session.sid, session.expires), (first.session.sid, first.session.expires));
 
     cluster.ask(1, EndSession { sid: session.sid, expires: Some(first.session.expires) }).expect("it can be ended");
     cluster.run_ms(1_000);
     let node = &cluster.nodes[0];
     assert!(node.view.entries.expiry(&EntryId::session(session.sid)) >= Some(session.expires));
-    assert!(matches!(at_once(&OpenSession { cookie }, &node.view, cluster.now(0), &node.crypto), Some(Err(_))));
+    assert!(matches!(try_from_view(&OpenSession { cookie }, &node.view, cluster.now(0), &node.crypto), Some(Err(_))));
 }
 
 #[cfg(feature = "mutants")]
@@ -228,10 +229,16 @@ fn all_cookies_expire_together_while_a_member_runs_an_older_build() {
 fn mutants_of_renewal_are_caught() {
     use symbolon_core::mutants::Mutant;
 
-    use crate::common::noticed::notices;
+    use crate::common::noticed::assert_catches;
 
-    notices(Mutant::SessionNotContinued, same_user_continues_the_session_and_the_former_cookie_gains_nothing);
-    notices(Mutant::OtherUsersSessionContinued, other_sign_ins_start_a_new_session_and_replace_only_an_open_one);
-    notices(Mutant::SignOutExpiresWithCookie, every_kind_of_sign_out_lasts_for_the_maximum_age_of_a_session);
-    notices(Mutant::RenewedSessionForgetsApps, the_record_of_clients_is_extended_even_where_it_has_not_arrived);
+    assert_catches(Mutant::SessionNotContinued, same_user_continues_the_session_and_the_former_cookie_gains_nothing);
+    assert_catches(
+        Mutant::OtherUsersSessionContinued,
+        other_sign_ins_start_a_new_session_and_replace_only_an_open_one,
+    );
+    assert_catches(Mutant::SignOutExpiresWithCookie, every_kind_of_sign_out_lasts_for_the_maximum_age_of_a_session);
+    assert_catches(
+        Mutant::RenewedSessionForgetsApps,
+        the_record_of_clients_is_extended_even_where_it_has_not_arrived,
+    );
 }

@@ -1,17 +1,18 @@
-//! Sessions: sealed on one node, opened on another, and void when they should be.
+//! Tests that session cookies work across nodes, and the conditions that invalidate them.
 
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use proptest::prelude::*;
-use symbolon_core::ask::{Context, Known, Outcome};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::login::session::{self, MAX_COOKIE_CHARS};
 use symbolon_core::login::{OpenSession, Session, SessionFault};
+use symbolon_core::request::{Context, Outcome, WorkResults};
 use symbolon_core::state::{
-    DataKey, EntryId, EntryValue, Names, Profile, Sub, Subject, WrappingKeyId, WrappingKeyMeta, WrappingKeys, status,
+    CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, Profile, Sub, WrappingKeyId, WrappingKeyMeta,
+    WrappingKeys, status,
 };
 use symbolon_core::time::Wall;
 
@@ -27,9 +28,9 @@ fn with_eva(mut world: World) -> World {
 }
 
 fn seal(world: &World) -> Option<(String, Session)> {
-    let known = Known::default();
+    let known = WorkResults::default();
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-    session::seal(&on, "eva", EVA, &["pwd"]).map(|(cookie, session)| (cookie.to_string(), session))
+    session::issue(&on, "eva", EVA, &["pwd"]).map(|(cookie, session)| (cookie.to_string(), session))
 }
 
 fn log_in(world: &World) -> (String, Session) {
@@ -49,13 +50,13 @@ fn open(world: &World, cookie: &str) -> Result<Session, SessionFault> {
 }
 
 #[track_caller]
-fn refused(opened: Result<Session, SessionFault>, why: &str) {
+fn assert_refused(opened: Result<Session, SessionFault>, why: &str) {
     let fault = opened.expect_err("it is no good");
     assert!(fault.to_string().contains(why), "{fault}");
 }
 
 #[test]
-fn a_session_sealed_here_opens_wherever_the_ring_is() {
+fn session_is_valid_on_any_node_with_the_wrapping_key() {
     let (here, there) = (with_eva(World::new()), with_eva(World::with(soft_crypto(9))));
     let (cookie, session) = log_in(&here);
     assert_eq!(session.expires, NOW.after(config().tokens.session_ttl));
@@ -66,7 +67,7 @@ fn a_session_sealed_here_opens_wherever_the_ring_is() {
 /// Nodes of different builds share cookies, so the subkey is part of the format: HKDF-SHA256 (RFC 5869) of the wrapping key, without a
 /// salt, under this label; the value was computed apart from this code.
 #[test]
-fn the_subkey_for_sessions_is_what_the_protocol_says() {
+fn session_subkey_matches_known_answer() {
     let expected = "b3a343874f84f9522875e4f47902f4344db04a56bd24533575373bde91987b84";
     let found: String = wrapping_key(7).session().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(found, expected);
@@ -79,7 +80,7 @@ fn the_cookie_is_pinned_to_the_host_over_tls() {
 }
 
 #[test]
-fn after_a_rotation_both_keys_open_and_the_newer_seals() {
+fn after_rotation_both_keys_decrypt_and_the_newer_encrypts() {
     let mut world = with_eva(World::new());
     let (old, session) = log_in(&world);
     Arc::make_mut(&mut world.view.wrapping.keys).insert(0, wrapping_key(2));
@@ -87,15 +88,15 @@ fn after_a_rotation_both_keys_open_and_the_newer_seals() {
     assert_eq!(open(&world, &old), Ok(session));
     Arc::make_mut(&mut world.view.wrapping.keys).pop();
     assert!(open(&world, &new).is_ok());
-    refused(open(&world, &old), "wrapping key is unknown");
+    assert_refused(open(&world, &old), "wrapping key is unknown");
 }
 
 #[test]
-fn a_key_that_the_cluster_has_is_asked_for_and_another_is_not() {
+fn only_wrapping_keys_known_to_the_cluster_are_fetched() {
     let (here, mut there) = (with_eva(World::new()), with_eva(World::new()));
     let (cookie, _) = log_in(&here);
     there.view.wrapping = WrappingKeys::default();
-    refused(open(&there, &cookie), "wrapping key is unknown");
+    assert_refused(open(&there, &cookie), "wrapping key is unknown");
     let id = WrappingKeyId([1; 16]);
     there.put(&id.to_string(), &WrappingKeyMeta { created: NOW });
     let Outcome::Missing(wanted, Err(_)) = ask(&there, &cookie) else { panic!("not asked for") };
@@ -104,10 +105,10 @@ fn a_key_that_the_cluster_has_is_asked_for_and_another_is_not() {
 }
 
 #[test]
-fn another_cluster_with_the_same_ring_does_not_open_it() {
+fn other_cluster_with_same_wrapping_key_rejects_the_cookie() {
     let (here, mut there) = (with_eva(World::new()), with_eva(World::new()));
     there.view.config = Config { cluster: "other".into(), ..config() }.into();
-    refused(open(&there, &log_in(&here).0), "failed verification");
+    assert_refused(open(&there, &log_in(&here).0), "failed verification");
 }
 
 #[test]
@@ -117,10 +118,10 @@ fn a_session_ends_at_its_expiry_and_below_the_purge_mark() {
     world.now = Wall(session.expires.0 - 1);
     assert!(open(&world, &cookie).is_ok());
     world.now = session.expires;
-    refused(open(&world, &cookie), "expired");
+    assert_refused(open(&world, &cookie), "expired");
     world.view.entries.purge(session.expires);
     world.now = NOW;
-    refused(open(&world, &cookie), "expired");
+    assert_refused(open(&world, &cookie), "expired");
 }
 
 #[test]
@@ -128,41 +129,41 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
     let mut world = with_eva(World::new());
     let ((one, session), (other, _)) = (log_in(&world), log_in(&world));
     world.view.entries.insert(session.expires, EntryId::session(session.sid), EntryValue::default());
-    refused(open(&world, &one), "signed out or revoked");
+    assert_refused(open(&world, &one), "signed out or revoked");
     assert!(open(&world, &other).is_ok());
 
-    let cut = |world: &mut World, subject: Subject<'_>, node, number| {
-        let names = Names::one(ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) }, number);
+    let cut = |world: &mut World, subject: CutoffSubject<'_>, node, number| {
+        let names = CutoffVector::one(ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) }, number);
         world.view.entries.insert(session.expires, subject.entry(), names.write());
     };
-    cut(&mut world, Subject::User("adam"), 1, 1);
+    cut(&mut world, CutoffSubject::User("adam"), 1, 1);
     assert!(open(&world, &other).is_ok());
-    cut(&mut world, Subject::User("eva"), 1, 1);
-    refused(open(&world, &other), "signed out or revoked");
+    cut(&mut world, CutoffSubject::User("eva"), 1, 1);
+    assert_refused(open(&world, &other), "signed out or revoked");
     let (later, _) = log_in(&world);
     assert!(open(&world, &later).is_ok(), "a later log-in is none of it, whatever the clocks say");
-    cut(&mut world, Subject::User("eva"), 2, 1);
-    refused(open(&world, &later), "signed out or revoked");
+    cut(&mut world, CutoffSubject::User("eva"), 2, 1);
+    assert_refused(open(&world, &later), "signed out or revoked");
 }
 
 #[test]
-fn a_session_belongs_to_a_person_and_not_to_a_name() {
+fn session_is_bound_to_subject_and_not_to_login_name() {
     let mut world = with_eva(World::new());
     let (cookie, _) = log_in(&world);
     world.put_value(status::USERS, "eva", status::denied());
-    refused(open(&world, &cookie), "disabled");
+    assert_refused(open(&world, &cookie), "disabled");
     world.put_value(status::USERS, "eva", status::reinstated());
     assert!(open(&world, &cookie).is_ok());
 
     world.remove::<Sub>("eva");
-    refused(open(&world, &cookie), "no longer exists");
+    assert_refused(open(&world, &cookie), "no longer exists");
     assert!(matches!(ask(&world, &cookie), Outcome::Missing(..)), "a peer may know her");
     world.put("eva", &Sub([8; 16]));
-    refused(open(&world, &cookie), "another user");
+    assert_refused(open(&world, &cookie), "another user");
 }
 
 #[test]
-fn of_two_identifiers_the_first_one_stays() {
+fn earliest_of_two_subject_identifiers_wins() {
     let mut world = World::new();
     let mut elsewhere = world.view.cells.clone();
     world = with_eva(world);
@@ -182,11 +183,11 @@ fn a_session_from_the_future_waits() {
     here.now = Wall(NOW.0 + 10_000);
     assert!(open(&there, &log_in(&here).0).is_ok(), "within the drift budget");
     here.now = Wall(NOW.0 + 10_001);
-    refused(open(&there, &log_in(&here).0), "future");
+    assert_refused(open(&there, &log_in(&here).0), "future");
 }
 
 #[test]
-fn a_cookie_is_one_that_browsers_keep() {
+fn cookie_fits_browser_limits() {
     let world = with_eva(World::new());
     assert!(log_in(&world).0.len() < 400 && MAX_COOKIE_CHARS < 4096);
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{DeleteUser, EditUser};
-use symbolon_core::ask::{Attested, Change, Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::{Upstream, UpstreamProtocol};
-use symbolon_core::login::{LogIn, LogInFromUpstream, Session, TieUpstream, UpstreamFault, Vouched};
-use symbolon_core::state::{Member, Membership, Profile, Sub, Subject, UpstreamIdentity};
+use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogIn, LogInFromUpstream, Session, UpstreamFault};
+use symbolon_core::request::{Change, Context, DirectoryResponse, Outcome, Question, Work, WorkResult, WorkResults};
+use symbolon_core::state::{CollectionValue, CutoffSubject, Membership, Profile, Sub, UpstreamIdentity};
 
 use crate::oauth_fixture::World;
 
@@ -28,9 +28,9 @@ enum Source {
 
 const SOURCES: [Source; 2] = [Source::Provider, Source::Directory];
 
-fn account(subject: &str, claims: &Json) -> Vouched {
+fn account(subject: &str, claims: &Json) -> ExternalIdentity {
     let claims = claims.as_object().expect("an object").clone();
-    Vouched { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
+    ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
 }
 
 fn ada(email: &str) -> Json {
@@ -59,16 +59,16 @@ impl Server {
     }
 
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
-        let mut known = Known::default();
+        let mut known = WorkResults::default();
         let (answer, changes) = loop {
             let (state, crypto) = (&self.world.view, &self.world.crypto);
             match question.decide(&Context { state, known: &known, now: self.world.reading(), crypto }) {
                 Outcome::Done { answer, changes } => break (answer, changes),
-                Outcome::Missing(wanted, answer) if known.is_nowhere(&wanted) => break (answer, Vec::new()),
-                Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
+                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => break (answer, Vec::new()),
+                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
                 Outcome::Work(Work::AskDirectory(_)) => {
-                    let Vouched { subject, claims, .. } = account("1", &self.entry);
-                    known.learn(Worked::Attested(Attested::Person { subject, claims }));
+                    let ExternalIdentity { subject, claims, .. } = account("1", &self.entry);
+                    known.learn(WorkResult::Attested(DirectoryResponse::Person { subject, claims }));
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
@@ -116,7 +116,7 @@ impl Server {
     fn ended_links(&self) -> bool {
         self.changes
             .iter()
-            .any(|change| matches!(change, Change::CutOff(of) if *of == Subject::Mailbox("ada").entry()))
+            .any(|change| matches!(change, Change::CutOff(of) if *of == CutoffSubject::Mailbox("ada").entry()))
     }
 }
 
@@ -204,7 +204,7 @@ fn linked_account_changes_no_profile_but_the_directory_does_on_that_sign_in() {
         let mut server = Server::new();
         let session = server.sign_in(source, &ada("a@x"));
         let linked = account("2", &json!({ "name": "Other", "email": "other@x", "email_verified": true }));
-        server.ask(TieUpstream { who: linked.clone(), session }).expect("the account is free");
+        server.ask(LinkUpstream { who: linked.clone(), session }).expect("the account is free");
         server.entry = ada("moved@x");
         server.ask(LogInFromUpstream(linked)).expect("the account is linked");
         assert_eq!((server.profile("ada").name.as_deref(), server.address().0), (Some("Ada"), Some(expected)));
@@ -275,7 +275,7 @@ fn allowed_groups_apply_to_new_users_known_users_and_linking() {
     for (claims, subject) in outsiders.iter().flat_map(|claims| [(claims, "1"), (claims, "2")]) {
         let who = account(subject, claims);
         assert_eq!(server.ask(LogInFromUpstream(who.clone())).map(drop), Err(UpstreamFault::NotAllowed), "{claims}");
-        assert_eq!(server.ask(TieUpstream { who, session: session.clone() }), Err(UpstreamFault::NotAllowed));
+        assert_eq!(server.ask(LinkUpstream { who, session: session.clone() }), Err(UpstreamFault::NotAllowed));
     }
     server.configure(|upstream| upstream.protocol = UpstreamProtocol::GitHub);
     assert_eq!(server.sign_in(Source::Provider, &json!({ "groups": ["acme"] })).sub, session.sub);

@@ -1,12 +1,12 @@
-//! People whom another provider vouches for, on a cluster whose administrators add and delete users at the same time.
+//! Tests upstream sign-ins while administrators concurrently add and delete users.
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditGroup, SetDisabled};
-use symbolon_core::ask::{Question, at_once, typed};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
+use symbolon_core::request::{Question, downcast_answer, try_from_view};
 
-use crate::common::cluster::{Cluster, Weather};
+use crate::common::cluster::{Cluster, FaultProfile};
 
 fn two_nodes() -> Cluster {
     nodes(2)
@@ -14,44 +14,44 @@ fn two_nodes() -> Cluster {
 
 fn nodes(count: usize) -> Cluster {
     let mut cluster = Cluster::of(count);
-    for place in 0..count {
+    for index in 0..count {
         let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
-        let mut config = (*cluster.nodes[place].config).clone();
+        let mut config = (*cluster.nodes[index].config).clone();
         let groups = vec![("all".into(), "staff".into())];
         config.upstreams = vec![Upstream { adds_users: true, groups_claim: "groups".into(), groups, ..work }];
-        cluster.reconfigure(place, config);
+        cluster.reconfigure(index, config);
     }
     cluster.run_ms(5_000);
     cluster
 }
 
-/// Somebody whom the other provider calls bob.
+/// A sign-in of the upstream account `bob`.
 fn bob() -> LogInFromUpstream {
     let Value::Object(claims) = json!({ "preferred_username": "bob", "groups": "all" }) else { panic!("an object") };
-    LogInFromUpstream(Vouched { upstream: "work".into(), subject: "1".into(), claims, authenticated: None })
+    LogInFromUpstream(ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None })
 }
 
-fn signed_in(answer: <LogInFromUpstream as Question>::Answer) -> LoggedIn {
+fn signed_in(answer: <LogInFromUpstream as Question>::Answer) -> IssuedSession {
     answer.expect("the provider vouches for him").signed_in().expect("he has no second factor")
 }
 
-fn bob_comes(cluster: &mut Cluster, place: usize) -> LoggedIn {
-    let answer = cluster.ask(place, bob());
+fn sign_in_bob(cluster: &mut Cluster, index: usize) -> IssuedSession {
+    let answer = cluster.ask(index, bob());
     signed_in(answer)
 }
 
-fn is_open(cluster: &Cluster, place: usize, cookie: &str) -> bool {
-    let node = &cluster.nodes[place];
-    at_once(&OpenSession { cookie: cookie.to_owned().into() }, &node.view, cluster.now(place), &node.crypto)
+fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
+    let node = &cluster.nodes[index];
+    try_from_view(&OpenSession { cookie: cookie.to_owned().into() }, &node.view, cluster.now(index), &node.crypto)
         .is_some_and(|opened| opened.is_ok())
 }
 
 #[test]
-fn a_newcomer_never_becomes_whom_an_administrator_adds_at_the_same_time() {
+fn upstream_user_does_not_take_over_concurrently_created_user() {
     // Bob is signed in after 40 ms, once the other node has replied that it has no such user. Its writes take 20 ms.
     for added_after_ms in [30, 45] {
         let mut cluster = two_nodes();
-        let mut weather = Weather::new(1, 0, 0, 0);
+        let mut weather = FaultProfile::new(1, 0, 0, 0);
         weather.least_ms = 20;
         cluster.weather = Some(weather);
         let coming = cluster.begin(0, bob(), None);
@@ -60,32 +60,32 @@ fn a_newcomer_never_becomes_whom_an_administrator_adds_at_the_same_time() {
         let given = cluster.ask(1, given).expect("nobody here has this name yet");
         cluster.run_ms(100);
         let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");
-        let newcomer = signed_in(typed::<LogInFromUpstream>(answer.expect("it is decided")));
+        let newcomer = signed_in(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided")));
         assert_eq!(newcomer.session.user, "bob");
 
         cluster.run_ms(5_000);
         cluster.assert_converged();
-        for place in 0..2 {
-            assert_eq!(cluster.nodes[place].view.user("bob").expect("he is there").sub, given);
-            assert!(!is_open(&cluster, place, &newcomer.cookie), "the name belongs to somebody else");
+        for index in 0..2 {
+            assert_eq!(cluster.nodes[index].view.user("bob").expect("he is there").sub, given);
+            assert!(!is_open(&cluster, index, &newcomer.cookie), "the name belongs to somebody else");
         }
-        let again = bob_comes(&mut cluster, 1).session;
+        let again = sign_in_bob(&mut cluster, 1).session;
         assert_eq!(again.user, "bob-2");
         assert!(again.sub != given && again.sub != newcomer.session.sub);
     }
 }
 
 #[test]
-fn the_password_and_groups_of_a_newcomer_are_not_those_of_another_with_his_name() {
+fn upstream_user_shares_no_password_or_groups_with_a_namesake() {
     let mut cluster = two_nodes();
     cluster.ask(0, EditGroup { name: "staff".into(), fields: json!({}) }).expect("it is new");
-    let mut weather = Weather::new(1, 0, 0, 0);
+    let mut weather = FaultProfile::new(1, 0, 0, 0);
     weather.least_ms = 20;
     cluster.weather = Some(weather);
     let coming = cluster.begin(0, bob(), None);
     cluster.run_ms(45);
     let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");
-    let session = signed_in(typed::<LogInFromUpstream>(answer.expect("it is decided"))).session;
+    let session = signed_in(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided"))).session;
     cluster.split(0, 1, true);
     let given = AddUser { name: "bob".into(), profile: json!({}), groups: Default::default(), password: None };
     cluster.ask(1, given).expect("nobody here has this name yet");
@@ -96,43 +96,43 @@ fn the_password_and_groups_of_a_newcomer_are_not_those_of_another_with_his_name(
     cluster.split(0, 1, false);
     cluster.run_ms(5_000);
     cluster.assert_converged();
-    for place in 0..2 {
-        let answer = cluster.ask(place, LogIn { username: "bob".into(), password: password() });
+    for index in 0..2 {
+        let answer = cluster.ask(index, LogIn { username: "bob".into(), password: password() });
         assert_eq!(answer.map(|_| ()), Err(LoginFault::BadCredentials));
-        assert!(!cluster.nodes[place].view.is_member("bob", "staff"));
+        assert!(!cluster.nodes[index].view.is_member("bob", "staff"));
     }
 }
 
 #[test]
-fn whoever_was_deleted_comes_back_as_somebody_else() {
+fn deleted_upstream_user_returns_as_a_new_user() {
     let mut cluster = two_nodes();
-    let first = bob_comes(&mut cluster, 0).session;
-    for place in [1, 0] {
-        let before = bob_comes(&mut cluster, place).session;
-        cluster.ask(place, DeleteUser { name: before.user.clone() }).expect("he is there");
+    let first = sign_in_bob(&mut cluster, 0).session;
+    for index in [1, 0] {
+        let before = sign_in_bob(&mut cluster, index).session;
+        cluster.ask(index, DeleteUser { name: before.user.clone() }).expect("he is there");
         cluster.run_ms(1_000);
-        let after = bob_comes(&mut cluster, 1 - place).session;
+        let after = sign_in_bob(&mut cluster, 1 - index).session;
         assert!(after.sub != before.sub && after.sub != first.sub, "apps would take him for whom they knew");
         cluster.run_ms(1_000);
-        assert_eq!(bob_comes(&mut cluster, place).session.sub, after.sub, "he stays who he is now");
+        assert_eq!(sign_in_bob(&mut cluster, index).session.sub, after.sub, "he stays who he is now");
     }
 }
 
 #[test]
-fn an_account_that_its_owner_removed_is_that_of_a_stranger() {
+fn unlinked_account_is_treated_as_unknown() {
     let mut cluster = two_nodes();
-    let session = bob_comes(&mut cluster, 0).session;
+    let session = sign_in_bob(&mut cluster, 0).session;
     let account =
         |cluster: &Cluster| cluster.nodes[0].view.upstream_identities("bob").first().map(|own| own.0.clone());
     let removes =
-        |session: &Session, account: &str| UntieUpstream { session: session.clone(), account: account.into() };
+        |session: &Session, account: &str| UnlinkUpstream { session: session.clone(), account: account.into() };
     let own = account(&cluster).expect("it is listed");
     let refused = cluster.ask(0, removes(&session, &own)).expect_err("he could not sign in any more");
     assert!(refused.to_string().contains("only sign-in method"), "{refused}");
 
     let password = || "a password of his own".to_owned().into();
     cluster.ask(0, ChangePassword { session, password: password() }).expect("he has just signed in");
-    let session = bob_comes(&mut cluster, 0);
+    let session = sign_in_bob(&mut cluster, 0);
     cluster.ask(0, removes(&session.session, "somebody else's")).expect("nothing is to be done");
     assert_eq!(account(&cluster), Some(own.clone()));
     cluster.ask(0, removes(&session.session, &own)).expect("he has a password");
@@ -140,7 +140,7 @@ fn an_account_that_its_owner_removed_is_that_of_a_stranger() {
     assert_eq!(account(&cluster), None);
     assert!(!is_open(&cluster, 1, &session.cookie), "what the account had opened is over");
 
-    let stranger = bob_comes(&mut cluster, 1).session;
+    let stranger = sign_in_bob(&mut cluster, 1).session;
     assert_eq!(stranger.user, "bob-2");
     assert_ne!(stranger.sub, session.session.sub);
     let bob = cluster.ask(1, LogIn { username: "bob".into(), password: password() });
@@ -148,39 +148,39 @@ fn an_account_that_its_owner_removed_is_that_of_a_stranger() {
 }
 
 #[test]
-fn nobody_adds_accounts_without_end() {
+fn number_of_linked_accounts_is_limited() {
     let mut cluster = two_nodes();
-    let session = bob_comes(&mut cluster, 0).session;
+    let session = sign_in_bob(&mut cluster, 0).session;
     for number in 1..=MAX_ACCOUNTS {
-        let who = Vouched { subject: format!("another {number}"), ..bob().0 };
-        let tied = cluster.ask(0, TieUpstream { who, session: session.clone() });
+        let who = ExternalIdentity { subject: format!("another {number}"), ..bob().0 };
+        let tied = cluster.ask(0, LinkUpstream { who, session: session.clone() });
         assert_eq!(tied, if number < MAX_ACCOUNTS { Ok(()) } else { Err(UpstreamFault::TooMany) });
     }
     assert_eq!(cluster.nodes[0].view.upstream_identities("bob").len(), MAX_ACCOUNTS);
 }
 
 /// Bob, who has just signed in through a provider, gets a password and unlinks the provider's account.
-fn leaves_his_account(cluster: &mut Cluster, place: usize) -> Session {
-    let session = bob_comes(cluster, place).session;
-    cluster.ask(place, ChangePassword { session, password: "one of his own".to_owned().into() }).expect("he is new");
-    let session = bob_comes(cluster, place).session;
-    let account = cluster.nodes[place].view.upstream_identities(&session.user)[0].0.clone();
-    cluster.ask(place, UntieUpstream { session: session.clone(), account }).expect("he has a password");
+fn unlink_account(cluster: &mut Cluster, index: usize) -> Session {
+    let session = sign_in_bob(cluster, index).session;
+    cluster.ask(index, ChangePassword { session, password: "one of his own".to_owned().into() }).expect("he is new");
+    let session = sign_in_bob(cluster, index).session;
+    let account = cluster.nodes[index].view.upstream_identities(&session.user)[0].0.clone();
+    cluster.ask(index, UnlinkUpstream { session: session.clone(), account }).expect("he has a password");
     session
 }
 
 #[test]
-fn an_account_that_comes_and_goes_never_makes_two_users_one_person() {
+fn relinked_account_never_gives_two_users_one_subject() {
     let mut cluster = two_nodes();
-    let first = leaves_his_account(&mut cluster, 0);
-    let second = leaves_his_account(&mut cluster, 0);
+    let first = unlink_account(&mut cluster, 0);
+    let second = unlink_account(&mut cluster, 0);
     let password = "one of his own".to_owned();
     let back = cluster.ask(0, LogIn { username: "bob".into(), password: password.into() });
     let session = back.expect("his password").signed_in().expect("one factor").session;
-    cluster.ask(0, TieUpstream { who: bob().0, session: session.clone() }).expect("nobody has it");
+    cluster.ask(0, LinkUpstream { who: bob().0, session: session.clone() }).expect("nobody has it");
     let account = cluster.nodes[0].view.upstream_identities("bob")[0].0.clone();
-    cluster.ask(0, UntieUpstream { session, account }).expect("he has a password");
-    let third = bob_comes(&mut cluster, 0).session;
+    cluster.ask(0, UnlinkUpstream { session, account }).expect("he has a password");
+    let third = sign_in_bob(&mut cluster, 0).session;
     assert_eq!([&first.user, &second.user, &third.user], ["bob", "bob-2", "bob-3"]);
     assert!(third.sub != first.sub && third.sub != second.sub);
 }
@@ -195,21 +195,21 @@ fn an_account_that_was_removed_on_one_side_of_a_partition_is_removed() {
         cluster.run_ms(5_000);
     };
     part(&mut cluster, true);
-    let there = bob_comes(&mut cluster, 2).session;
-    let here = leaves_his_account(&mut cluster, 0);
+    let there = sign_in_bob(&mut cluster, 2).session;
+    let here = unlink_account(&mut cluster, 0);
     assert_eq!(here.sub, there.sub, "he is one person");
     part(&mut cluster, false);
     cluster.assert_converged();
-    for place in [0, 2] {
-        assert!(cluster.nodes[place].view.upstream_identities("bob").is_empty());
+    for index in [0, 2] {
+        assert!(cluster.nodes[index].view.upstream_identities("bob").is_empty());
     }
-    assert_eq!(bob_comes(&mut cluster, 2).session.user, "bob-2");
+    assert_eq!(sign_in_bob(&mut cluster, 2).session.user, "bob-2");
 }
 
 #[test]
 fn removing_an_account_is_no_way_around_being_disabled() {
     let mut cluster = two_nodes();
-    let session = leaves_his_account(&mut cluster, 0);
+    let session = unlink_account(&mut cluster, 0);
     cluster.ask(0, SetDisabled { name: session.user, disabled: true }).expect("he is there");
     assert_eq!(cluster.ask(0, bob()).map(|_| ()), Err(UpstreamFault::Disabled));
 }

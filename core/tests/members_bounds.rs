@@ -1,8 +1,8 @@
-//! How many members, invitations and statements there can be, and what happens beyond; and clusters that grow and shrink a lot.
+//! Tests the limits on members, invitations and statements, and clusters with heavy membership churn.
 
 use std::collections::BTreeSet;
 
-use symbolon_core::admin::{Join, PeerInfo, TellRoster, joining};
+use symbolon_core::admin::{Join, PeerInfo, SubmitStatements, join_message};
 use symbolon_core::config::{
     INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_PEERS, MAX_RECORDS_PER_FRAME, MAX_STATEMENTS_AT_ONCE,
 };
@@ -14,20 +14,20 @@ use symbolon_core::wire::message::{Message, RawRecord};
 use symbolon_core::wire::{record, row};
 
 use crate::common::forger::cluster_id;
-use crate::members_common::{Utter, World};
+use crate::members_common::{PublishStatements, World};
 
-fn invented(number: u32) -> NodeId {
+fn fake_node(number: u32) -> NodeId {
     NodeId(std::array::from_fn(|at| number.to_be_bytes()[at % 4]))
 }
 
-fn tell(world: &mut World, said: &[Statement]) {
-    for some in said.chunks(MAX_STATEMENTS_AT_ONCE) {
-        world.cluster.ask(0, TellRoster(some.to_vec())).expect("the key signed it");
+fn submit(world: &mut World, statements: &[Statement]) {
+    for some in statements.chunks(MAX_STATEMENTS_AT_ONCE) {
+        world.cluster.ask(0, SubmitStatements(some.to_vec())).expect("the key signed it");
     }
 }
 
 #[test]
-fn a_member_has_so_many_open_invitations() {
+fn open_invitations_per_member_are_limited() {
     let mut world = World::of(2);
     let first = world.invite(0).expect("a member invites");
     for _ in 1..MAX_INVITATIONS {
@@ -36,8 +36,8 @@ fn a_member_has_so_many_open_invitations() {
     let refused = world.invite(0).expect_err("it is full").to_string();
     assert!(refused.contains("limit of open invitations"), "{refused}");
     world.invite(1).expect("each member has its own");
-    let newcomer = world.stranger();
-    world.knock(0, newcomer, &first).expect("it is good");
+    let newcomer = world.add_unjoined();
+    world.request_join(0, newcomer, &first).expect("it is good");
     world.invite(0).expect("one that was used is not open any more");
     assert!(world.invite(0).is_err());
     world.cluster.elapsed_ms += INVITATION_TTL.as_millis() as u64 + 1; // Everybody sleeps.
@@ -45,17 +45,17 @@ fn a_member_has_so_many_open_invitations() {
 }
 
 #[test]
-fn so_many_nodes_that_left_are_remembered_and_then_the_key_begins_anew() {
+fn limit_of_removed_nodes_requires_a_roster_reset() {
     let mut world = World::of(1);
     let out: Vec<Statement> =
-        (0..MAX_OUT as u32).map(|number| world.by_key(StatementKind::Remove, invented(number))).collect();
-    tell(&mut world, &out);
+        (0..MAX_OUT as u32).map(|number| world.by_key(StatementKind::Remove, fake_node(number))).collect();
+    submit(&mut world, &out);
     world.cluster.run_ms(10);
-    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
-    let refused = world.knock(0, newcomer, &invitation).expect_err("no more could leave").to_string();
+    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
+    let refused = world.request_join(0, newcomer, &invitation).expect_err("no more could leave").to_string();
     assert!(refused.contains("symbolon node renew"), "{refused}");
     let anew = [StatementKind::Admit, StatementKind::Reset].map(|word| world.by_key(word, world.id(0)));
-    tell(&mut world, &anew);
+    submit(&mut world, &anew);
     world.cluster.run_ms(10);
     let statements = world.cluster.nodes[0].view.roster.statements().count();
     assert_eq!(statements, anew.len(), "older ones are over");
@@ -65,12 +65,12 @@ fn so_many_nodes_that_left_are_remembered_and_then_the_key_begins_anew() {
 }
 
 #[test]
-fn what_a_member_says_takes_no_room_beside_the_identity() {
+fn member_statements_do_not_grow_the_pin_store() {
     let mut world = World::of(2);
     let (key, thief, now) = (world.key.public(), world.cluster.nodes[1].keys.clone(), world.cluster.now(0).wall);
-    let said = (0..500)
-        .map(|number| Statement::sign(thief.signer(), &key, (StatementKind::Admit, invented(number)), None, now));
-    world.cluster.ask(1, Utter(said.collect()));
+    let statements = (0..500)
+        .map(|number| Statement::sign(thief.signer(), &key, (StatementKind::Admit, fake_node(number)), None, now));
+    world.cluster.ask(1, PublishStatements(statements.collect()));
     world.settle();
     assert!(world.members(0).len() > 500);
     let beside = |world: &World| {
@@ -84,11 +84,11 @@ fn what_a_member_says_takes_no_room_beside_the_identity() {
     world.cluster.kill(0);
     world.cluster.lose_disk(0);
     world.cluster.boot(0).expect("an empty disk boots");
-    assert!(world.cluster.nodes[0].view.roster.is_out(world.id(1)));
+    assert!(world.cluster.nodes[0].view.roster.is_removed(world.id(1)));
 }
 
-/// A record of a node that somebody invented.
-fn invented_record(world: &World, seed: &NodeRecord) -> (NodeId, RawRecord) {
+/// The record of a node that does not exist.
+fn fake_record(world: &World, seed: &NodeRecord) -> (NodeId, RawRecord) {
     let (_, key) = world.cluster.nodes[1].crypto.generate_signing_key();
     let node = NodeId(node_id(&key.public()));
     let unsigned = NodeRecord { node, gossip_key: key.public(), token_keys: Vec::new(), ..seed.clone() };
@@ -97,21 +97,21 @@ fn invented_record(world: &World, seed: &NodeRecord) -> (NodeId, RawRecord) {
 }
 
 #[test]
-fn invented_nodes_take_no_room_that_members_need() {
+fn fake_nodes_cannot_crowd_out_members() {
     let mut world = World::of(2);
     let seed = (**world.cluster.nodes[1].view.nodes.get(&world.id(1)).expect("its own record")).clone();
     let room = MAX_PEERS - MAX_MEMBERS;
-    let (ids, records): (Vec<NodeId>, Vec<RawRecord>) = (0..=room).map(|_| invented_record(&world, &seed)).unzip();
+    let (ids, records): (Vec<NodeId>, Vec<RawRecord>) = (0..=room).map(|_| fake_record(&world, &seed)).unzip();
     let show = |world: &mut World, some: &[RawRecord]| {
         let message = Message { records: some.to_vec(), ..world.cluster.message(1, 0) };
-        world.cluster.say(1, 0, message).expect("each record is valid");
+        world.cluster.send_as(1, 0, message).expect("each record is valid");
     };
     records.chunks(MAX_RECORDS_PER_FRAME).for_each(|some| show(&mut world, some));
     assert_eq!(world.cluster.nodes[0].view.nodes.len(), room);
     let last = ids[room];
     assert!(!world.cluster.nodes[0].view.nodes.contains_key(&last), "it came too late");
     let member = world.by_key(StatementKind::Admit, last);
-    world.cluster.ask(0, TellRoster(vec![member])).expect("the key signed it");
+    world.cluster.ask(0, SubmitStatements(vec![member])).expect("the key signed it");
     show(&mut world, &records[room..]);
     assert!(world.cluster.nodes[0].view.nodes.contains_key(&last), "there is room for a member");
 }
@@ -120,12 +120,12 @@ fn invented_nodes_take_no_room_that_members_need() {
 fn twenty_nodes_join_at_once_through_three_members() {
     let mut world = World::of(3);
     let invitations: Vec<_> = (0..20).map(|at| (at % 3, world.invite(at % 3).expect("it may invite"))).collect();
-    let newcomers: Vec<_> = invitations.into_iter().map(|(door, code)| (door, code, world.stranger())).collect();
+    let newcomers: Vec<_> = invitations.into_iter().map(|(door, code)| (door, code, world.add_unjoined())).collect();
     for (door, invitation, newcomer) in &newcomers {
-        world.knock(*door, *newcomer, invitation).expect("the invitation is good");
+        world.request_join(*door, *newcomer, invitation).expect("the invitation is good");
     }
     for (door, _, newcomer) in &newcomers {
-        world.enter(*door, *newcomer);
+        world.start_joined(*door, *newcomer);
     }
     world.cluster.run_ms(20_000);
     let all: BTreeSet<NodeId> = (0..23).map(|place| world.id(place)).collect();
@@ -140,7 +140,7 @@ fn twenty_nodes_join_at_once_through_three_members() {
 #[test]
 fn nodes_come_and_go_and_the_roster_stays_small() {
     let mut world = World::of(2);
-    let (key, kem_key) = (world.key.public(), world.cluster.seed_of(0).kem_key);
+    let (key, kem_key) = (world.key.public(), world.cluster.peer_info(0).kem_key);
     for round in 0..200 {
         // Such a node need not run: it only asks to join, and then announces that it leaves.
         let invitation = world.invite(round % 2).expect("a member invites");
@@ -153,13 +153,13 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
             address,
             terms: Default::default(),
         };
-        let (said, code) = (joining(&node), invitation.key(&world.cluster.nodes[0].crypto));
+        let (statements, code) = (join_message(&node), invitation.key(&world.cluster.nodes[0].crypto));
         let leaves = (StatementKind::Remove, node.node);
-        let (by_invitation, by_newcomer) = (code.sign(&said), guest.sign(&said));
+        let (by_invitation, by_newcomer) = (code.sign(&statements), guest.sign(&statements));
         let join = Join { node, invitation: code.public(), by_invitation, by_newcomer };
         world.cluster.ask(round % 2, join).expect("the invitation is good");
         let leaves = Statement::sign(&*guest, &key, leaves, None, world.cluster.now(0).wall);
-        world.cluster.ask(round % 2, TellRoster(vec![leaves])).expect("it is a member");
+        world.cluster.ask(round % 2, SubmitStatements(vec![leaves])).expect("it is a member");
     }
     world.settle();
     let roster = world.cluster.nodes[0].view.roster.clone();
@@ -168,7 +168,7 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
     assert_eq!(world.cluster.nodes[0].view.pinned.len(), 1, "it speaks with the other member alone");
     let anew = [(StatementKind::Admit, 0), (StatementKind::Admit, 1), (StatementKind::Reset, 0)];
     let anew = anew.map(|(word, place)| world.by_key(word, world.id(place)));
-    tell(&mut world, &anew);
+    submit(&mut world, &anew);
     world.settle();
     for place in 0..2 {
         assert_eq!(world.cluster.nodes[place].view.roster.statements().count(), anew.len());
@@ -176,7 +176,7 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
 }
 
 #[test]
-fn the_founder_is_put_out_first() {
+fn founding_node_can_be_expelled_first() {
     let mut world = World::of(1);
     for _ in 0..3 {
         world.grow(0);
@@ -199,20 +199,20 @@ fn an_invitation_that_is_used_on_both_sides_of_a_partition_brings_in_two() {
     let invitation = world.invite(0).expect("a member invites");
     world.cluster.run_ms(1_000);
     world.cluster.split(0, 1, true);
-    let (one, other) = (world.stranger(), world.stranger());
-    world.knock(0, one, &invitation).expect("nobody here used it");
-    world.knock(1, other, &invitation).expect("nobody here used it either");
+    let (one, other) = (world.add_unjoined(), world.add_unjoined());
+    world.request_join(0, one, &invitation).expect("nobody here used it");
+    world.request_join(1, other, &invitation).expect("nobody here used it either");
     world.cluster.split(0, 1, false);
-    world.enter(0, one);
-    world.enter(1, other);
+    world.start_joined(0, one);
+    world.start_joined(1, other);
     world.cluster.run_ms(40_000);
     for place in 0..4 {
         assert_eq!(world.members(place).len(), 4, "{place}");
         let alarms: Vec<_> = world.cluster.nodes[place].view.readiness.alarms.iter().map(|(name, _)| *name).collect();
         assert_eq!(alarms, ["invitation_used_twice"], "{place}");
     }
-    let third = world.stranger();
-    assert!(world.knock(0, third, &invitation).is_err(), "it brings in nobody else");
+    let third = world.add_unjoined();
+    assert!(world.request_join(0, third, &invitation).is_err(), "it brings in nobody else");
     world.expel(0, other);
     world.settle();
     assert!(world.cluster.nodes[0].view.readiness.alarms.is_empty(), "the stranger is out");

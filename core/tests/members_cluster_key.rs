@@ -5,44 +5,44 @@ use std::sync::Arc;
 use symbolon_core::config::Config;
 use symbolon_core::crypto::PublicPoint;
 use symbolon_core::crypto::soft::{self, SeededRandom};
-use symbolon_core::replica::{BootError, Doubt, Table};
+use symbolon_core::replica::{BootError, ClusterKeyError, Table};
 use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::wire::row;
 
 use crate::members_common::World;
 
 /// Restarts a node with the given configuration of its cluster.
-fn begin_with(
+fn restart_with(
     world: &mut World,
-    place: usize,
+    index: usize,
     cluster_key: Option<(PublicPoint, Vec<Vec<u8>>)>,
 ) -> Result<(), BootError> {
-    world.cluster.kill(place);
-    let config = (*world.cluster.nodes[place].config).clone();
-    world.cluster.nodes[place].config = Arc::new(Config { cluster_key, ..config });
-    world.cluster.boot(place)
+    world.cluster.kill(index);
+    let config = (*world.cluster.nodes[index].config).clone();
+    world.cluster.nodes[index].config = Arc::new(Config { cluster_key, ..config });
+    world.cluster.boot(index)
 }
 
 /// The key of another cluster, and its statement about a node.
-fn foreign(world: &World, place: usize) -> (PublicPoint, Statement) {
+fn foreign(world: &World, index: usize) -> (PublicPoint, Statement) {
     let key = soft::crypto(Arc::new(SeededRandom::new([98; 32]))).generate_signing_key().1;
-    let now = world.cluster.now(place).wall;
-    (key.public(), Statement::sign(&*key, &key.public(), (StatementKind::Admit, world.id(place)), None, now))
+    let now = world.cluster.now(index).wall;
+    (key.public(), Statement::sign(&*key, &key.public(), (StatementKind::Admit, world.id(index)), None, now))
 }
 
 #[test]
-fn whoever_was_put_out_is_heard_by_no_member_that_lost_the_file() {
+fn expelled_node_is_rejected_by_member_that_lost_cluster_file() {
     let mut world = World::of(3);
-    begin_with(&mut world, 1, None).expect("its disk names the key");
+    restart_with(&mut world, 1, None).expect("its disk names the key");
     world.settle();
     assert_eq!(world.cluster.nodes[1].view.roster.key(), Some(&world.key.public()));
     assert_eq!(world.members(1), world.members(0));
     world.expel(0, 2);
     world.settle();
-    world.cluster.define(2, "written-by-a-thief");
+    world.cluster.define_scope(2, "written-by-a-thief");
     world.cluster.run_ms(120_000);
-    for place in [0, 1] {
-        let view = &world.cluster.nodes[place].view;
+    for index in [0, 1] {
+        let view = &world.cluster.nodes[index].view;
         assert!(!view.pinned.contains_key(&world.id(2)));
         assert!(view.cells.iter().all(|(id, _)| &*id.id != "written-by-a-thief"));
     }
@@ -50,23 +50,23 @@ fn whoever_was_put_out_is_heard_by_no_member_that_lost_the_file() {
     let config = (*world.cluster.nodes[1].config).clone();
     world.cluster.reconfigure(1, Config { cluster_key: None, ..config });
     world.settle();
-    assert!(world.cluster.nodes[1].view.roster.is_out(world.id(2)));
+    assert!(world.cluster.nodes[1].view.roster.is_removed(world.id(2)));
 }
 
 #[test]
-fn what_lies_beside_the_identity_is_enough() {
+fn cluster_key_is_recovered_from_statements_stored_with_identity() {
     let mut world = World::of(2);
     world.expel(0, 1);
     world.settle();
     world.cluster.kill(0);
     world.cluster.lose_disk(0);
-    begin_with(&mut world, 0, None).expect("the copy of the pinned peers names the key");
+    restart_with(&mut world, 0, None).expect("the copy of the pinned peers names the key");
     world.settle();
-    assert!(world.cluster.nodes[0].view.roster.is_out(world.id(1)));
+    assert!(world.cluster.nodes[0].view.roster.is_removed(world.id(1)));
 }
 
 #[test]
-fn a_disk_that_contradicts_itself_starts_nothing() {
+fn node_with_inconsistent_cluster_keys_does_not_start() {
     let mut world = World::of(2);
     let (other_key, said) = foreign(&world, 0);
     let told = world.cluster.nodes[0].config.cluster_key.clone();
@@ -78,23 +78,27 @@ fn a_disk_that_contradicts_itself_starts_nothing() {
     };
 
     let fresh = Some((other_key, Vec::new()));
-    assert_eq!(begin_with(&mut world, 0, fresh), Err(BootError::Belonging(Doubt::Foreign)), "of another identity");
+    assert_eq!(
+        restart_with(&mut world, 0, fresh),
+        Err(BootError::Belonging(ClusterKeyError::Foreign)),
+        "of another identity"
+    );
     let belongs = Some((other_key, vec![said.to_bytes()]));
-    assert_eq!(begin_with(&mut world, 0, belongs), Ok(()), "an operator moved it, and the file says so");
+    assert_eq!(restart_with(&mut world, 0, belongs), Ok(()), "an operator moved it, and the file says so");
 
     world.cluster.kill(0);
     put(&mut world, &said);
-    assert_eq!(begin_with(&mut world, 0, None), Err(BootError::Belonging(Doubt::Several)));
-    assert_eq!(begin_with(&mut world, 0, told), Ok(()), "the file decides");
+    assert_eq!(restart_with(&mut world, 0, None), Err(BootError::Belonging(ClusterKeyError::Several)));
+    assert_eq!(restart_with(&mut world, 0, told), Ok(()), "the file decides");
 
     world.cluster.kill(0);
     world.cluster.nodes[0].disk.retain(|(table, key), _| *table != Table::Pinned || !row::is_statement_key(key));
     put(&mut world, &Statement { signature: [1; 64], ..said });
-    assert_eq!(begin_with(&mut world, 0, None), Err(BootError::Belonging(Doubt::Unsigned)));
+    assert_eq!(restart_with(&mut world, 0, None), Err(BootError::Belonging(ClusterKeyError::Unsigned)));
 }
 
 #[test]
-fn a_node_that_never_had_a_cluster_key_goes_on_without_one() {
+fn node_that_never_had_a_cluster_key_starts_without_one() {
     let mut cluster = crate::common::cluster::Cluster::of(2);
     cluster.kill(0);
     cluster.boot(0).expect("peers were pinned by hand");

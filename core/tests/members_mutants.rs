@@ -7,7 +7,7 @@ use crate::members_common::campaign;
 const SEEDS: u64 = 200;
 
 #[test]
-fn a_roster_that_leaves_out_a_rule_is_caught() {
+fn every_roster_mutant_is_caught() {
     let all = [
         Mutant::FormerWrappingKept,
         Mutant::MembersExpel,

@@ -1,4 +1,4 @@
-//! Queries between members are sealed, signed and valid once, and nobody answers an expelled node.
+//! Tests that queries between members are encrypted, signed and single-use, and that expelled nodes get no response.
 
 use std::time::Duration;
 
@@ -14,40 +14,40 @@ use crate::members_common::World;
 const SECRET: &[u8] = b"what nobody on the way may read";
 
 /// Acts as a node, with the clock advanced by `later`.
-fn by<T>(world: &World, place: usize, later: Duration, act: impl FnOnce(&QueryParty<'_>) -> T) -> T {
-    let node = &world.cluster.nodes[place];
-    let (opener, now) = (node.keys.shared_opener(), world.cluster.now(place).wall.after(later));
+fn as_node<T>(world: &World, index: usize, later: Duration, act: impl FnOnce(&QueryParty<'_>) -> T) -> T {
+    let node = &world.cluster.nodes[index];
+    let (opener, now) = (node.keys.shared_opener(), world.cluster.now(index).wall.after(later));
     let (signer, opener) = (node.keys.signer(), &*opener);
     act(&QueryParty { view: &node.view, crypto: &node.crypto, signer, opener, now })
 }
 
 fn ask(world: &World, from: usize, to: usize) -> Result<(Vec<u8>, Nonce), Reject> {
-    by(world, from, Duration::ZERO, |party| party.ask(world.id(to), "weather", SECRET))
+    as_node(world, from, Duration::ZERO, |party| party.ask(world.id(to), "weather", SECRET))
 }
 
-fn read(world: &World, place: usize, frame: &[u8], window: &mut ReplayWindow) -> Result<Query, Reject> {
-    by(world, place, Duration::ZERO, |party| party.read(frame, window))
+fn read(world: &World, index: usize, frame: &[u8], window: &mut ReplayWindow) -> Result<Query, Reject> {
+    as_node(world, index, Duration::ZERO, |party| party.read(frame, window))
 }
 
 fn window() -> ReplayWindow {
     ReplayWindow::new(FRAME_WINDOW, Wall(0))
 }
 
-fn holds(frame: &[u8], text: &[u8]) -> bool {
+fn contains(frame: &[u8], text: &[u8]) -> bool {
     frame.windows(text.len()).any(|some| some == text)
 }
 
 #[test]
-fn a_question_finds_its_answer_and_nobody_else_reads_either() {
+fn query_and_response_round_trip_encrypted() {
     let world = World::of(3);
     let (question, nonce) = ask(&world, 0, 1).expect("both are members");
     let query = read(&world, 1, &question, &mut window()).expect("it is good");
     assert_eq!((query.from, &*query.kind, &*query.question), (world.id(0), "weather", SECRET));
     for said in [Ok(SECRET), Err("it rains")] {
         let answer =
-            by(&world, 1, Duration::ZERO, |party| party.answer(&query, said)).expect("the asker is a member");
-        let told = |place: usize, member: usize, nonce: Nonce, frame: &[u8]| {
-            by(&world, place, FRAME_WINDOW * 9, |party| party.read_answer(world.id(member), nonce, frame))
+            as_node(&world, 1, Duration::ZERO, |party| party.answer(&query, said)).expect("the asker is a member");
+        let told = |index: usize, member: usize, nonce: Nonce, frame: &[u8]| {
+            as_node(&world, index, FRAME_WINDOW * 9, |party| party.read_answer(world.id(member), nonce, frame))
         };
         let expected = said.map(<[u8]>::to_vec).map_err(str::to_owned);
         assert_eq!(told(0, 1, nonce, &answer), Ok(expected), "whatever its clock says");
@@ -55,19 +55,19 @@ fn a_question_finds_its_answer_and_nobody_else_reads_either() {
         assert_eq!(told(0, 1, [0; 16], &answer), Err(Reject::Mismatched), "something else was asked");
         assert_eq!(told(2, 1, nonce, &answer), Err(Reject::NotForUs));
         assert_eq!(told(0, 1, nonce, &question), Err(Reject::UnknownSender), "a question is no answer");
-        assert!(!holds(&answer, SECRET) && !holds(&question, SECRET) && !holds(&question, b"weather"));
+        assert!(!contains(&answer, SECRET) && !contains(&question, SECRET) && !contains(&question, b"weather"));
     }
 }
 
 #[test]
-fn a_question_counts_once_in_its_time_and_at_its_member() {
+fn query_is_accepted_once_while_fresh_by_its_recipient() {
     let world = World::of(3);
     let (frame, _) = ask(&world, 0, 1).expect("both are members");
     let mut window = window();
     assert!(read(&world, 1, &frame, &mut window).is_ok());
     assert_eq!(read(&world, 1, &frame, &mut window), Err(Reject::Replayed));
     assert_eq!(read(&world, 2, &frame, &mut window), Err(Reject::NotForUs));
-    let late = by(&world, 1, FRAME_WINDOW * 2, |party| party.read(&frame, &mut self::window()));
+    let late = as_node(&world, 1, FRAME_WINDOW * 2, |party| party.read(&frame, &mut self::window()));
     assert_eq!(late, Err(Reject::Stale));
     for at in [frame.len() / 3, frame.len() - 1] {
         let mut changed = frame.clone();
@@ -81,14 +81,14 @@ fn a_question_counts_once_in_its_time_and_at_its_member() {
 }
 
 #[test]
-fn whoever_was_put_out_asks_in_vain_and_is_not_asked() {
+fn expelled_node_can_neither_query_nor_be_queried() {
     let mut world = World::of(3);
     let (before, _) = ask(&world, 2, 1).expect("it is a member");
     world.expel(0, 2);
     world.settle();
     assert_eq!(read(&world, 1, &before, &mut window()), Err(Reject::UnknownSender), "it is nobody's peer any more");
     assert_eq!(ask(&world, 0, 2), Err(Reject::NotAdmitted));
-    let stranger = world.stranger();
+    let stranger = world.add_unjoined();
     assert_eq!(ask(&world, 0, stranger), Err(Reject::NotAdmitted));
 }
 
@@ -96,11 +96,11 @@ fn whoever_was_put_out_asks_in_vain_and_is_not_asked() {
 fn questions_and_answers_are_bounded() {
     let world = World::of(2);
     let ask =
-        |bytes: usize| by(&world, 0, Duration::ZERO, |party| party.ask(world.id(1), "weather", &vec![7; bytes]));
+        |bytes: usize| as_node(&world, 0, Duration::ZERO, |party| party.ask(world.id(1), "weather", &vec![7; bytes]));
     let (frame, _) = ask(MAX_QUESTION_BYTES).expect("it has the greatest length");
     assert_eq!(ask(MAX_QUESTION_BYTES + 1), Err(Reject::Oversized));
     let query = read(&world, 1, &frame, &mut window()).expect("it is good");
-    let answer = |bytes: usize| by(&world, 1, Duration::ZERO, |party| party.answer(&query, Ok(&vec![7; bytes])));
+    let answer = |bytes: usize| as_node(&world, 1, Duration::ZERO, |party| party.answer(&query, Ok(&vec![7; bytes])));
     assert!(answer(MAX_ANSWER_BYTES).is_ok());
     assert_eq!(answer(MAX_ANSWER_BYTES + 1), Err(Reject::Oversized));
 }

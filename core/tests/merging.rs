@@ -6,9 +6,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, DeleteGroup, EditClient, EditGroup, ResolveConflict, SetMembership};
-use symbolon_core::ask::Change;
 use symbolon_core::config::{Config, Policies};
 use symbolon_core::crdt::{Dot, VersionVector};
+use symbolon_core::request::Change;
 use symbolon_core::state::*;
 
 use crate::common::cluster::{Cluster, Write};
@@ -129,12 +129,12 @@ fn cases(schema: &Value, base: &Value, other: &str) -> Vec<Case> {
     cases
 }
 
-fn put<T: Member>(id: usize, value: &T) -> Change {
+fn put<T: CollectionValue>(id: usize, value: &T) -> Change {
     Change::put(id.to_string(), value).expect("a valid value")
 }
 
 /// A cluster with one object for each case.
-fn populate<T: Member>(cases: &[Case], parse: fn(&Value) -> T) -> Cluster {
+fn populate<T: CollectionValue>(cases: &[Case], parse: fn(&Value) -> T) -> Cluster {
     let mut cluster = Cluster::of(3);
     let create = |(id, case): (usize, &Case)| [put(id, &parse(&case.initial)), put(id, &Sub([1; 16]))];
     cluster.ask(0, Write(cases.iter().enumerate().flat_map(create).collect()));
@@ -191,7 +191,12 @@ struct Toggle<'a> {
 }
 
 /// Random nodes edit what they currently read, while random links fail and recover.
-fn check_random_history<T: Member>(seed: u64, cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
+fn check_random_history<T: CollectionValue>(
+    seed: u64,
+    cases: &[Case],
+    parse: fn(&Value) -> T,
+    show: fn(&T) -> Value,
+) {
     let (mut cluster, mut random) = (populate(cases, parse), ChaCha8Rng::seed_from_u64(seed));
     let mut draw = |count: usize| random.next_u32() as usize % count;
     let mut histories = Vec::from_iter(cases.iter().map(|_| Vec::new()));
@@ -243,7 +248,7 @@ fn check_random_history<T: Member>(seed: u64, cases: &[Case], parse: fn(&Value) 
     }
 }
 
-fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
+fn check<T: CollectionValue>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
     check_random_history(1, cases, parse, show);
     let mut cluster = populate(cases, parse);
     isolate(&mut cluster, true);
@@ -277,7 +282,7 @@ fn parse<T: DeserializeOwned>(value: &Value) -> T {
     serde_json::from_value(value.clone()).expect("a valid sample")
 }
 
-fn check_object<T: Member + Serialize + DeserializeOwned + schemars::JsonSchema>(base: &Value, other: &str) {
+fn check_object<T: CollectionValue + Serialize + DeserializeOwned + schemars::JsonSchema>(base: &Value, other: &str) {
     check::<T>(&cases(&schema_of::<T>(), base, other), parse, |value| json!(value));
 }
 

@@ -1,8 +1,8 @@
-//! A person who may not use an app sees a refusal instead of a code. The app gets nothing about them, whatever tokens
-//! it already has.
+//! Tests that a user who may not use an app sees a denial instead of a code, and that the app's existing tokens
+//! reveal nothing about them.
 
-use symbolon_core::ask::Outcome;
-use symbolon_core::oauth::{Authorization, Introspection, IssueToken, Issued, TokenReply};
+use symbolon_core::oauth::{Authorization, GrantedTokens, Introspection, IssueToken, TokenReply};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{
     AppDenial, AppRule, Authenticator, Client, ClientAuthMethod, DenialReason, ExchangeRule, SecondFactor,
 };
@@ -15,7 +15,7 @@ const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 const PAYROLL: &str = "https://payroll.example";
 
-fn nobody() -> AppRule {
+fn deny_all() -> AppRule {
     AppRule { groups: Some(Default::default()), ..AppRule::default() }
 }
 
@@ -24,22 +24,22 @@ fn denial() -> AppDenial {
 }
 
 #[test]
-fn whoever_may_not_use_an_app_reads_so_and_goes_back_without_a_code() {
+fn denied_user_sees_the_reason_and_returns_without_a_code() {
     let mut flow = Flow::new();
-    flow.world.put("web", &nobody());
+    flow.world.put("web", &deny_all());
     let Authorization::Barred(turned) = flow.authorize(&flow.query(""), true) else { panic!("she may not use it") };
     assert_eq!((turned.user.as_str(), &turned.why), ("eva", &DenialReason::InNoGroup(Default::default())));
-    let back = flow.back(&turned.back, true);
+    let back = flow.redirect_params(&turned.back, true);
     let (error, state) = (("error".to_owned(), "access_denied".to_owned()), ("state".to_owned(), "s 1".to_owned()));
     assert!(back.contains(&error) && back.contains(&state), "{back:?}");
-    let silent = flow.back(&flow.query("&prompt=none"), true);
+    let silent = flow.redirect_params(&flow.query("&prompt=none"), true);
     assert!(silent.contains(&error) && silent.contains(&state), "{silent:?}");
     assert!(matches!(flow.authorize(&flow.query(""), false), Authorization::SignIn { .. }), "it may be another one");
 }
 
 #[test]
-fn what_an_app_has_of_somebody_ends_when_they_are_shut_out() {
-    for shut_out in [&(|flow: &mut Flow| flow.world.put("web", &nobody())) as &dyn Fn(&mut Flow), &|flow| {
+fn existing_tokens_stop_working_when_user_is_denied() {
+    for shut_out in [&(|flow: &mut Flow| flow.world.put("web", &deny_all())) as &dyn Fn(&mut Flow), &|flow| {
         flow.world.put(&AppDenial::id(EVA, "web"), &denial())
     }] {
         let mut flow = Flow::new();
@@ -56,12 +56,12 @@ fn what_an_app_has_of_somebody_ends_when_they_are_shut_out() {
 }
 
 #[test]
-fn an_app_that_takes_a_second_factor_is_open_to_those_who_have_one() {
+fn app_requiring_second_factor_admits_users_who_have_one() {
     let mut flow = Flow::new();
     flow.world.put("web", &AppRule { second_factor: Some(SecondFactor::Required), ..AppRule::default() });
     let Authorization::Barred(turned) = flow.authorize(&flow.query(""), true) else { panic!("she has none") };
     assert_eq!(turned.why, DenialReason::NoSecondFactor);
-    assert_eq!(flow.back(&flow.query("&prompt=none"), true)[0].1, "interaction_required");
+    assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), true)[0].1, "interaction_required");
     flow.world.put("eva", &Authenticator { sub: EVA, secret: [1; 20], added: NOW, resets: None });
     assert!(matches!(flow.authorize(&turned.request, true), Authorization::Back(_)), "she goes on");
 }
@@ -71,14 +71,14 @@ fn exchange(flow: &Flow, token: &str) -> Result<TokenReply, &'static str> {
     let form = format!("grant_type={EXCHANGE}&subject_token={token}&subject_token_type={ACCESS_TOKEN}");
     match flow.world.decide(&IssueToken(present(&basic("web", SECRET), &form))) {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
-            answer.map(Issued::sign).map_err(|error| error.error)
+            answer.map(GrantedTokens::sign).map_err(|error| error.error)
         }
         Outcome::Work(work) => panic!("{work:?}"),
     }
 }
 
 #[test]
-fn nobody_gets_into_an_app_by_way_of_another_one() {
+fn token_exchange_cannot_bypass_an_access_rule() {
     let mut flow = Flow::new();
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     let grants = web.grants.iter().cloned().chain([EXCHANGE.to_owned()]).collect();

@@ -29,7 +29,7 @@ fn edit(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
 }
 
 fn tokens(flow: &mut Flow, scope: &str) -> TokenReply {
-    let code = flow.back(&flow.query("").replace("openid+email+read", scope), true)[0].1.clone();
+    let code = flow.redirect_params(&flow.query("").replace("openid+email+read", scope), true)[0].1.clone();
     flow.redeem(&code, "").expect("the code is valid")
 }
 
@@ -135,5 +135,5 @@ fn groups_that_do_not_fit_are_left_to_introspection() {
 #[test]
 fn mutant_that_ignores_scopes_is_caught() {
     let mutant = symbolon_core::mutants::Mutant::AccessTokenClaimsUnscoped;
-    crate::common::noticed::notices(mutant, tokens_and_introspection_have_only_the_claims_of_granted_scopes);
+    crate::common::noticed::assert_catches(mutant, tokens_and_introspection_have_only_the_claims_of_granted_scopes);
 }

@@ -1,11 +1,13 @@
-//! The parameters of authorization requests, and the consent that people give before an app gets anything.
+//! Tests the parameters of authorization requests, and user consent.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::EndSessions;
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
-use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize, PushRequest, TakeBack, challenge};
-use symbolon_core::state::{Client, Consent, DataKey, Names, Subject};
+use symbolon_core::oauth::{
+    Authorization, Authorize, ConsentPrompt, GrantConsent, PushRequest, RevokeConsent, challenge,
+};
+use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
+use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey};
 
 use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later, present};
 use crate::oauth_fixture::*;
@@ -18,8 +20,8 @@ fn change(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
 }
 
 /// Eva allows what the page showed, and the request goes on.
-fn allow(flow: &mut Flow, asking: &Asking) -> Option<String> {
-    let question = Allow { request: asking.request.clone(), cookie: flow.cookie.clone().into() };
+fn allow(flow: &mut Flow, asking: &ConsentPrompt) -> Option<String> {
+    let question = GrantConsent { request: asking.request.clone(), cookie: flow.cookie.clone().into() };
     let Outcome::Done { answer, changes } = flow.world.decide(&question) else { panic!("nothing is missing") };
     for change in changes {
         let Change::Put(cell, value) = change else { panic!("{change:?}") };
@@ -29,7 +31,7 @@ fn allow(flow: &mut Flow, asking: &Asking) -> Option<String> {
 }
 
 #[track_caller]
-fn asked(flow: &Flow, query: &str) -> Asking {
+fn consent_prompt(flow: &Flow, query: &str) -> ConsentPrompt {
     match flow.authorize(query, true) {
         Authorization::Consent(asking) => *asking,
         other => panic!("{other:?}"),
@@ -46,79 +48,79 @@ fn push(flow: &Flow, who: &str, form: &str) -> Result<String, &'static str> {
 }
 
 #[test]
-fn a_person_is_asked_once_for_what_an_app_wants() {
+fn consent_is_requested_once_for_the_same_access() {
     let mut flow = Flow::new();
     change(&mut flow, |web| web.consent_required = Some(true));
     let query = flow.query("");
-    assert_eq!(flow.back(&flow.query("&prompt=none"), true)[0].1, "consent_required");
-    let asking = asked(&flow, &query);
+    assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), true)[0].1, "consent_required");
+    let asking = consent_prompt(&flow, &query);
     let scopes: Vec<_> = asking.scopes.iter().map(|(name, _, is_new)| (name.as_str(), *is_new)).collect();
     assert_eq!(scopes, [("email", false), ("openid", false), ("read", false)]);
     assert_eq!((asking.place.as_str(), asking.user.as_str()), ("app.example", "eva"));
 
     let next = allow(&mut flow, &asking).expect("she saw the page");
-    assert_eq!(flow.back(&next, true)[0].0, "code");
-    assert_eq!(flow.back(&query, true)[0].0, "code", "she is not asked again");
-    assert_eq!(flow.back(&flow.query("&prompt=none"), true)[0].0, "code");
+    assert_eq!(flow.redirect_params(&next, true)[0].0, "code");
+    assert_eq!(flow.redirect_params(&query, true)[0].0, "code", "she is not asked again");
+    assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), true)[0].0, "code");
     // The app wants more than eva allowed, so eva is asked again and sees what is new.
     let more = query.replace("email+read", "email+read+phone");
-    let asking = asked(&flow, &more);
+    let asking = consent_prompt(&flow, &more);
     assert!(asking.scopes.iter().all(|(name, _, is_new)| *is_new == (name == "phone")), "{asking:?}");
     let claims = flow.query("&claims=%7B%22userinfo%22%3A%7B%22phone_number%22%3Anull%7D%7D");
-    assert_eq!(asked(&flow, &claims).claims, ["phone_number".to_owned()].into());
+    assert_eq!(consent_prompt(&flow, &claims).claims, ["phone_number".to_owned()].into());
     assert!(matches!(flow.authorize(&flow.query("&prompt=consent"), true), Authorization::Consent(_)));
 }
 
 #[test]
-fn a_consent_ends_with_a_cutoff_and_is_given_by_nobody_else() {
+fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
     let mut flow = Flow::new();
     change(&mut flow, |web| web.consent_required = Some(true));
     let query = flow.query("");
-    let asking = asked(&flow, &query);
+    let asking = consent_prompt(&flow, &query);
     // Consent cannot be given without having seen the page, or from another session.
-    let unseen = Asking { request: query.clone(), ..asking.clone() };
+    let unseen = ConsentPrompt { request: query.clone(), ..asking.clone() };
     assert_eq!(allow(&mut flow, &unseen), None);
     let eva = std::mem::replace(&mut flow.cookie, Flow::sign_in(&flow.world));
     assert_eq!(allow(&mut flow, &asking), None, "this is another session");
     flow.cookie = eva;
-    let other = Asking { request: asking.request.replace("state=s+1", "state=s+2"), ..asking.clone() };
+    let other = ConsentPrompt { request: asking.request.replace("state=s+1", "state=s+2"), ..asking.clone() };
     assert_eq!(allow(&mut flow, &other), None, "this is another request");
     allow(&mut flow, &asking).expect("she saw the page");
     assert!(flow.world.view.get::<Consent>(&Consent::id("eva", "web")).is_some());
 
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    let access = Subject::Access { user: "eva", client: "web" };
+    let access = CutoffSubject::Access { user: "eva", client: "web" };
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("the code is good");
     assert!(flow.userinfo(&tokens).is_ok());
-    flow.world.view.entries.insert(later(86_400), access.entry(), Names::one(replica, 1).write());
+    flow.world.view.entries.insert(later(86_400), access.entry(), CutoffVector::one(replica, 1).write());
     assert!(matches!(flow.authorize(&query, true), Authorization::Consent(_)), "she took it back");
     assert!(flow.userinfo(&tokens).is_err(), "and what the app had is void");
 }
 
 #[test]
-fn a_person_takes_back_what_an_app_may() {
+fn user_can_revoke_an_apps_access() {
     let mut flow = Flow::new();
     change(&mut flow, |web| web.consent_required = Some(true));
-    let asking = asked(&flow, &flow.query(""));
+    let asking = consent_prompt(&flow, &flow.query(""));
     allow(&mut flow, &asking).expect("she saw the page");
     let clients = |flow: &Flow, user| flow.world.view.consents(user).map(|(id, _)| id.to_owned()).collect::<Vec<_>>();
     assert_eq!((clients(&flow, "eva"), clients(&flow, "ev")), (vec!["web".to_owned()], Vec::new()));
 
-    let take_back = |user: &str, client: &str| TakeBack { user: user.into(), client: client.into() };
+    let take_back = |user: &str, client: &str| RevokeConsent { user: user.into(), client: client.into() };
     for nothing in [take_back("adam", "web"), take_back("eva", "phone")] {
         assert!(matches!(flow.world.decide(&nothing), Outcome::Missing(..)), "peers may know of it");
     }
     // An app may hold tokens without having asked for consent.
-    let mut known = Known::default();
-    known.learn_nowhere(flow.world.view.newer(DataKey::Consent(Consent::id("eva", "phone"))));
+    let mut known = WorkResults::default();
+    known.record_not_found(flow.world.view.newer(DataKey::Consent(Consent::id("eva", "phone"))));
     let world = &flow.world;
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };
     assert!(matches!(changes[..], [Change::Remove(_), Change::CutOff(_), Change::Put(..)]), "{changes:?}");
 
     let Outcome::Done { changes, .. } = flow.world.decide(&take_back("eva", "web")) else { panic!("she allowed it") };
-    let access = Subject::Access { user: "eva", client: "web" }.entry();
+    let access = CutoffSubject::Access { user: "eva", client: "web" }.entry();
     let [Change::Remove(cell), Change::CutOff(entry), Change::Put(..)] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!((&*cell.id, *entry), (Consent::id("eva", "web").as_str(), access));
     // Ending all sessions also removes the consent, since a cutoff is forgotten after 30 days.
@@ -130,25 +132,25 @@ fn a_person_takes_back_what_an_app_may() {
 }
 
 #[test]
-fn an_app_that_anybody_could_stand_in_for_is_asked_about_each_time() {
+fn impersonable_client_requires_consent_each_time() {
     let mut flow = Flow::new();
     let query =
         flow.query("").replace("client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback", "client_id=phone");
-    let asking = asked(&flow, &query);
+    let asking = consent_prompt(&flow, &query);
     let next = allow(&mut flow, &asking).expect("she saw the page");
     assert!(matches!(flow.authorize(&next, true), Authorization::Back(_)));
     assert!(matches!(flow.authorize(&query, true), Authorization::Consent(_)), "nothing is remembered");
 }
 
 #[test]
-fn an_answer_can_be_signed() {
+fn authorization_response_can_be_signed() {
     let flow = Flow::new();
-    let back = flow.back(&flow.query("&response_mode=jwt"), true);
+    let back = flow.redirect_params(&flow.query("&response_mode=jwt"), true);
     assert_eq!((back.len(), back[0].0.as_str()), (1, "response"));
     let told = flow.world.view.verify_jws("JWT", &back[0].1, flow.world.now).expect("it is signed by a key of ours");
     assert_eq!((&told["aud"], &told["iss"], &told["state"]), (&json!("web"), &json!(ISSUER), &json!("s 1")));
     assert!(told["code"].is_string());
-    let refused = flow.back(&flow.query("&response_mode=query.jwt&prompt=none+login"), true);
+    let refused = flow.redirect_params(&flow.query("&response_mode=query.jwt&prompt=none+login"), true);
     assert_eq!(claims(&refused[0].1)["error"], "invalid_request");
 }
 
@@ -188,7 +190,7 @@ fn a_pushed_request_gives_one_code_to_its_own_client() {
     assert_eq!(push(&flow, &web, &form.replace("app.example", "evil.example")), Err("invalid_request"));
     assert_eq!(push(&flow, &web, &form.replace("S256", "plain")), Err("invalid_request"));
     change(&mut flow, |web| web.require_pushed_authorization_requests = Some(true));
-    assert_eq!(flow.back(&flow.query(""), true)[0].1, "invalid_request", "it has to push");
+    assert_eq!(flow.redirect_params(&flow.query(""), true)[0].1, "invalid_request", "it has to push");
 }
 
 #[test]
@@ -198,7 +200,7 @@ fn an_app_gets_the_claims_that_it_names_and_no_others() {
         json!({ "userinfo": { "email": { "essential": true } }, "id_token": { "email": null, "name": null } });
     let claims = serde_urlencoded::to_string([("claims", claims.to_string())]).expect("a pair");
     let query = flow.query(&format!("&{claims}")).replace("openid+email+read", "openid");
-    let code = flow.back(&query, true)[0].1.clone();
+    let code = flow.redirect_params(&query, true)[0].1.clone();
     let tokens = flow.redeem(&code, "").expect("the code is good");
     let id = claims_of(&tokens);
     assert_eq!((&id["email"], id.get("name")), (&"eva@example.org".into(), None), "she has no name here");
@@ -206,12 +208,12 @@ fn an_app_gets_the_claims_that_it_names_and_no_others() {
     assert_eq!(told, json!({ "sub": EVA.to_string(), "email": "eva@example.org" }));
     for wrong in ["x", "[]", "{\"userinfo\":1}"] {
         let wrong = serde_urlencoded::to_string([("claims", wrong)]).expect("a pair");
-        assert_eq!(flow.back(&flow.query(&format!("&{wrong}")), true)[0].1, "invalid_request");
+        assert_eq!(flow.redirect_params(&flow.query(&format!("&{wrong}")), true)[0].1, "invalid_request");
     }
     let sub = |sub: &str| {
         let claims = json!({ "id_token": { "sub": { "value": sub } } }).to_string();
         let claims = serde_urlencoded::to_string([("claims", claims)]).expect("a pair");
-        flow.back(&flow.query(&format!("&prompt=none&{claims}")), true)[0].0.clone()
+        flow.redirect_params(&flow.query(&format!("&prompt=none&{claims}")), true)[0].0.clone()
     };
     assert_eq!([sub(&EVA.to_string()), sub("somebody")], ["code", "error"]);
 }
@@ -221,7 +223,7 @@ fn claims_of(tokens: &symbolon_core::oauth::TokenReply) -> serde_json::Value {
 }
 
 #[test]
-fn an_answer_may_come_as_a_form() {
+fn authorization_response_supports_form_post() {
     let flow = Flow::new();
     let fields = |query: &str| match flow.authorize(query, true) {
         Authorization::Post { address, fields, .. } if address == APP => fields,
@@ -231,17 +233,17 @@ fn an_answer_may_come_as_a_form() {
     assert_eq!(good.iter().map(|(name, _)| *name).collect::<Vec<_>>(), ["code", "state", "iss"]);
     let refused = Authorize::refusal(&flow.query("&response_mode=form_post"));
     assert_eq!(fields(&refused)[0], ("error", "access_denied".to_owned()));
-    assert_eq!(flow.back(&Authorize::refusal(&flow.query("")), true)[0].1, "access_denied");
+    assert_eq!(flow.redirect_params(&Authorize::refusal(&flow.query("")), true)[0].1, "access_denied");
 }
 
 #[test]
-fn only_a_client_that_proves_itself_may_leave_the_challenge_out() {
+fn only_authenticated_client_may_omit_pkce() {
     let mut flow = Flow::new();
     let challenge = format!("&code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
     let query = flow.query("").replace(&challenge, "");
-    assert_eq!(flow.back(&query, true)[0].1, "invalid_request");
+    assert_eq!(flow.redirect_params(&query, true)[0].1, "invalid_request");
     change(&mut flow, |web| web.pkce_optional = Some(true));
-    let code = flow.back(&query, true)[0].1.clone();
+    let code = flow.redirect_params(&query, true)[0].1.clone();
     let web = basic("web", SECRET);
     let stolen = format!("redirect_uri={APP}&code_verifier={VERIFIER}");
     assert_eq!(flow.redeem_as(&web, &code, &stolen).map(|_| ()), Err("invalid_grant"), "there was no challenge");
@@ -255,26 +257,26 @@ fn only_a_client_that_proves_itself_may_leave_the_challenge_out() {
 }
 
 /// Examples of `authorization_details`, with which an app asks for single actions.
-const TURNED: &str = "[{\"type\":\"payment\",\"amount\":\"\u{202e}001\"}]";
+const BIDI_OVERRIDE: &str = "[{\"type\":\"payment\",\"amount\":\"\u{202e}001\"}]";
 const PAYMENT: &str = r#"{"type":"payment","amount":"12.50 EUR","to":"The shop"}"#;
 
 #[test]
-fn an_app_asks_for_one_thing_and_gets_that() {
+fn authorization_details_are_granted_as_requested() {
     let mut flow = Flow::new();
     let with = |details: &str| {
         let details = serde_urlencoded::to_string([("authorization_details", details)]).expect("a pair");
         format!("&{details}")
     };
     let query = flow.query(&with(&format!("[{PAYMENT}]")));
-    let refused = flow.back(&query, true);
+    let refused = flow.redirect_params(&query, true);
     assert_eq!(refused[0].1, "invalid_authorization_details", "its profile does not allow the type");
 
     change(&mut flow, |web| web.authorization_details_types = vec!["payment".to_owned()]);
-    for wrong in ["{}", "[1]", r#"[{"type":"other"}]"#, r#"[{"to":"x"}]"#, TURNED, "no JSON"] {
-        let refused = flow.back(&flow.query(&with(wrong)), true);
+    for wrong in ["{}", "[1]", r#"[{"type":"other"}]"#, r#"[{"to":"x"}]"#, BIDI_OVERRIDE, "no JSON"] {
+        let refused = flow.redirect_params(&flow.query(&with(wrong)), true);
         assert_eq!(refused[0].1, "invalid_authorization_details", "{wrong}");
     }
-    let asking = asked(&flow, &query);
+    let asking = consent_prompt(&flow, &query);
     assert_eq!(asking.details, [("payment".to_owned(), r#"amount: "12.50 EUR", to: "The shop""#.to_owned())]);
     for _ in 0..2 {
         let code = flow.allowed_code(&query);
@@ -303,14 +305,14 @@ fn an_app_asks_for_one_thing_and_gets_that() {
 }
 
 #[test]
-fn a_logo_stands_for_an_app_that_somebody_vouched_for() {
+fn logo_is_shown_only_for_trusted_apps() {
     let mut flow = Flow::new();
     change(&mut flow, |web| {
         web.logo_uri = Some("https://app.example/logo.png".to_owned());
         web.consent_required = Some(true);
     });
     let query = flow.query("");
-    assert_eq!(asked(&flow, &query).app.logo_uri.as_deref(), Some("https://app.example/logo.png"));
+    assert_eq!(consent_prompt(&flow, &query).app.logo_uri.as_deref(), Some("https://app.example/logo.png"));
     change(&mut flow, |web| web.is_self_registered = Some(true));
-    assert_eq!(asked(&flow, &query).app.logo_uri, None, "anybody may have registered it");
+    assert_eq!(consent_prompt(&flow, &query).app.logo_uri, None, "anybody may have registered it");
 }

@@ -4,7 +4,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use proptest::prelude::*;
 use symbolon_core::keys::signing::OwnKey;
-use symbolon_core::oauth::{Flaw, Form, MAX_FORM_BYTES, MAX_MAPPED_TOKEN_BYTES, MAX_PARAMETERS, Proof, verify};
+use symbolon_core::oauth::{
+    Form, MAX_FORM_BYTES, MAX_MAPPED_TOKEN_BYTES, MAX_PARAMETERS, SignatureCache, TokenError, verify,
+};
 
 use crate::oauth_fixture::*;
 
@@ -13,7 +15,7 @@ fn form(body: &str) -> Form {
 }
 
 #[track_caller]
-fn unreadable(body: &[u8]) {
+fn assert_unreadable(body: &[u8]) {
     let error = Form::parse(body).expect_err("unreadable");
     assert_eq!((error.error, error.status), ("invalid_request", 400));
 }
@@ -41,12 +43,12 @@ fn a_form_is_decoded() {
 }
 
 #[test]
-fn what_is_no_form_is_refused() {
+fn malformed_form_is_rejected() {
     for body in [&b"a=%"[..], b"a=%4", b"a=%4g", b"%zz=1", b"a=\xff", b"a=%ff", b"a=1&a=2", b"a=1&%61=2", b"=1&=2"] {
-        unreadable(body);
+        assert_unreadable(body);
     }
-    unreadable(b"a=%C3&%A9=1");
-    unreadable(b"%C3=%A9");
+    assert_unreadable(b"a=%C3&%A9=1");
+    assert_unreadable(b"%C3=%A9");
 }
 
 #[test]
@@ -55,19 +57,20 @@ fn forms_are_bounded() {
     body[1] = b'=';
     assert!(Form::parse(&body).is_ok());
     body.push(b'a');
-    unreadable(&body);
+    assert_unreadable(&body);
     let pairs = |n: usize| (0..n).map(|i| format!("p{i}=1")).collect::<Vec<_>>().join("&");
     assert_eq!(form(&pairs(MAX_PARAMETERS)).get("p31"), Some("1"));
-    unreadable(pairs(MAX_PARAMETERS + 1).as_bytes());
+    assert_unreadable(pairs(MAX_PARAMETERS + 1).as_bytes());
 }
 
 /// FAPI2SPFinalEnsureRequestObjectSignatureAlgorithmIsNotNone, for our own tokens
 #[test]
-fn a_header_is_exactly_ours() {
+fn token_header_must_match_exactly() {
     let world = World::new();
     let (header, claims) = good_parts(&world);
-    let judge =
-        |header: &str| verify(&world.view, &signed(&world, header, &claims), NOW, &Proof::default()).map(drop);
+    let judge = |header: &str| {
+        verify(&world.view, &signed(&world, header, &claims), NOW, &SignatureCache::default()).map(drop)
+    };
     assert_eq!(judge(&header), Ok(()));
     let kid = &*world.keys[0].published.kid;
     let with = |rest: &str| format!(r#"{{"kid":"{kid}",{rest}}}"#);
@@ -82,11 +85,11 @@ fn a_header_is_exactly_ours() {
         r#""alg":"ES256""#,
         r#""typ":"at+jwt""#,
     ] {
-        assert_eq!(judge(&with(rest)), Err(Flaw::Malformed), "{rest}");
+        assert_eq!(judge(&with(rest)), Err(TokenError::Malformed), "{rest}");
     }
     for kid in ["", "short", &"A".repeat(44), &"!".repeat(43)] {
         let header = format!(r#"{{"typ":"at+jwt","alg":"ES256","kid":"{kid}"}}"#);
-        assert_eq!(judge(&header), Err(Flaw::Malformed), "a peer is not asked for {kid:?}");
+        assert_eq!(judge(&header), Err(TokenError::Malformed), "a peer is not asked for {kid:?}");
     }
 }
 
@@ -97,7 +100,7 @@ fn claims_are_complete_and_sane() {
     let judge = |from: &str, to: &str| {
         let changed = claims.replace(from, to);
         assert_ne!(changed, claims);
-        verify(&world.view, &signed(&world, &header, &changed), NOW, &Proof::default()).map(drop)
+        verify(&world.view, &signed(&world, &header, &changed), NOW, &SignatureCache::default()).map(drop)
     };
     assert_eq!(
         judge("\"aud\":\"https://id.example\"", "\"aud\":[\"x\",\"y\"],\"more\":{}"),
@@ -105,15 +108,19 @@ fn claims_are_complete_and_sane() {
         "more is ignored"
     );
     for claim in ["iss", "sub", "aud", "client_id", "exp", "iat", "jti"] {
-        assert_eq!(judge(&format!("\"{claim}\":"), &format!("\"no_{claim}\":")), Err(Flaw::Malformed), "{claim}");
+        assert_eq!(
+            judge(&format!("\"{claim}\":"), &format!("\"no_{claim}\":")),
+            Err(TokenError::Malformed),
+            "{claim}"
+        );
     }
-    assert_eq!(judge("https://id.example\",\"jti", "https://id.example/\",\"jti"), Err(Flaw::ForeignIssuer));
-    assert_eq!(judge("\"exp\":1", "\"exp\":-1"), Err(Flaw::Malformed));
-    assert_eq!(judge("\"exp\":1", "\"exp\":1e999,\"x\":1"), Err(Flaw::Malformed));
-    assert_eq!(judge("\"iat\":1", "\"iat\":9"), Err(Flaw::NotYetValid));
+    assert_eq!(judge("https://id.example\",\"jti", "https://id.example/\",\"jti"), Err(TokenError::ForeignIssuer));
+    assert_eq!(judge("\"exp\":1", "\"exp\":-1"), Err(TokenError::Malformed));
+    assert_eq!(judge("\"exp\":1", "\"exp\":1e999,\"x\":1"), Err(TokenError::Malformed));
+    assert_eq!(judge("\"iat\":1", "\"iat\":9"), Err(TokenError::NotYetValid));
     let nbf = format!("\"nbf\":{},\"iat\"", NOW.seconds() + 11);
-    assert_eq!(judge("\"iat\"", &nbf), Err(Flaw::NotYetValid));
-    assert_eq!(judge("\"jti\":\"", "\"jti\":\"A"), Err(Flaw::Malformed));
+    assert_eq!(judge("\"iat\"", &nbf), Err(TokenError::NotYetValid));
+    assert_eq!(judge("\"jti\":\"", "\"jti\":\"A"), Err(TokenError::Malformed));
 }
 
 #[test]
@@ -137,7 +144,11 @@ fn a_token_has_three_parts_and_a_bound() {
         signed(&world, &header, &long),
     ];
     for variant in variants {
-        assert_eq!(verify(&world.view, &variant, NOW, &Proof::default()), Err(Flaw::Malformed), "{variant}");
+        assert_eq!(
+            verify(&world.view, &variant, NOW, &SignatureCache::default()),
+            Err(TokenError::Malformed),
+            "{variant}"
+        );
     }
 }
 
@@ -148,8 +159,8 @@ fn another_keys_signature_is_wrong() {
     let other = OwnKey::mint(&world.crypto, NOW);
     world.view.signer = other.signer();
     assert_eq!(
-        verify(&world.view, &signed(&world, &header, &claims), NOW, &Proof::default()),
-        Err(Flaw::BadSignature)
+        verify(&world.view, &signed(&world, &header, &claims), NOW, &SignatureCache::default()),
+        Err(TokenError::BadSignature)
     );
 }
 
@@ -180,21 +191,21 @@ proptest! {
     }
 
     #[test]
-    fn no_token_panics_and_none_is_believed(text in "\\PC*", header in "\\PC*", claims in "\\PC*") {
+    fn arbitrary_tokens_are_rejected_without_panic(text in "\\PC*", header in "\\PC*", claims in "\\PC*") {
         let world = World::new();
-        prop_assert!(verify(&world.view, &text, NOW, &Proof::default()).is_err());
-        prop_assert!(verify(&world.view, &signed(&world, &header, &claims), NOW, &Proof::default()).is_err());
+        prop_assert!(verify(&world.view, &text, NOW, &SignatureCache::default()).is_err());
+        prop_assert!(verify(&world.view, &signed(&world, &header, &claims), NOW, &SignatureCache::default()).is_err());
         let (good, _) = good_parts(&world);
-        prop_assert!(verify(&world.view, &signed(&world, &good, &claims), NOW, &Proof::default()).is_err());
+        prop_assert!(verify(&world.view, &signed(&world, &good, &claims), NOW, &SignatureCache::default()).is_err());
     }
 
     #[test]
-    fn no_changed_character_is_believed(at in 0usize..1000, to in "[A-Za-z0-9_.-]") {
+    fn token_with_a_changed_character_is_rejected(at in 0usize..1000, to in "[A-Za-z0-9_.-]") {
         let world = World::new();
         let mut token = world.issued("").access_token;
         let at = at % token.len();
         prop_assume!(token[at..=at] != *to);
         token.replace_range(at..=at, &to);
-        prop_assert!(verify(&world.view, &token, NOW, &Proof::default()).is_err());
+        prop_assert!(verify(&world.view, &token, NOW, &SignatureCache::default()).is_err());
     }
 }

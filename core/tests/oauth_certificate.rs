@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rcgen::{CertificateParams, DnType, KeyPair, SanType, date_time_ymd};
 use serde_json::Value as Json;
-use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{BearerError, ClientCertificate, Introspect, IntrospectSigned, IssueToken, UserInfo};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
@@ -34,7 +34,7 @@ fn named(change: impl FnOnce(&mut Client)) -> Client {
 }
 
 #[test]
-fn a_client_has_the_name_that_its_certificate_says() {
+fn client_certificate_must_match_registered_name() {
     let mut world = World::new();
     let is_proven = |world: &mut World, client: Client, certificate: &Arc<ClientCertificate>| {
         world.register("bank", client);
@@ -76,7 +76,7 @@ fn a_client_has_the_name_that_its_certificate_says() {
 }
 
 #[test]
-fn a_token_stays_with_the_certificate_that_got_it() {
+fn token_is_bound_to_client_certificate() {
     let mut flow = Flow::new();
     let app = Client {
         tls_client_certificate_bound_access_tokens: Some(true),
@@ -115,7 +115,7 @@ fn a_token_stays_with_the_certificate_that_got_it() {
 }
 
 #[test]
-fn an_answer_about_a_token_can_be_signed() {
+fn introspection_response_can_be_signed() {
     let mut flow = Flow::new();
     let code = flow.code();
     let token = flow.redeem(&code, "").expect("the code is good").access_token;

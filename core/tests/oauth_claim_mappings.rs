@@ -2,12 +2,12 @@
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{DeleteClient, EditClient, EditGroup};
-use symbolon_core::ask::{Outcome, Refusal};
 use symbolon_core::config::Config;
-use symbolon_core::oauth::{Leaving, MAX_MAPPED_TOKEN_BYTES, SignOut, TokenReply};
+use symbolon_core::oauth::{LogoutOutcome, MAX_MAPPED_TOKEN_BYTES, SignOut, TokenReply};
+use symbolon_core::request::{Outcome, Refusal};
 use symbolon_core::state::{
-    AppRule, Capability, Client, ExchangeRule, Group, Kind, MAX_CLAIM_MAPPINGS, McpServerMark, Member, Membership,
-    ObjectKind, Ownership, Permission, Profile, Sub, TokenGrant, Value,
+    AppRule, Capability, Client, CollectionInfo, CollectionValue, ExchangeRule, Group, MAX_CLAIM_MAPPINGS,
+    McpServerMark, Membership, ObjectKind, Ownership, Permission, Profile, Sub, TokenGrant, Value,
 };
 
 use crate::common::cluster::Cluster;
@@ -132,7 +132,7 @@ fn mapped_audience_excludes_mcp_servers_and_apps_that_the_user_may_not_use() {
     assert_eq!(claims(&tokens.access_token)["aud"], "api");
     assert_eq!(json!([claims(&hint)["aud"], claims(&hint)["azp"]]), json!([["web", "api"], "web"]));
     let sign_out = SignOut { query: format!("id_token_hint={hint}"), cookie: Some(flow.cookie.clone().into()) };
-    assert!(matches!(flow.world.decide(&sign_out), Outcome::Done { answer: Leaving::AtOnce(..), .. }));
+    assert!(matches!(flow.world.decide(&sign_out), Outcome::Done { answer: LogoutOutcome::AtOnce(..), .. }));
     for value in [url, "tools", ISSUER] {
         let refused = edit(&mut flow, json!({ "claim_mappings": { "d": audience(value) } }));
         assert_eq!(refused.unwrap_err(), "claim_mappings.d.value");
@@ -236,9 +236,9 @@ fn cluster_with_identity_mapping() -> (Cluster, String) {
     (cluster, id)
 }
 
-fn needs_grant<T: Member>(cluster: &Cluster, id: &str, value: Option<&T>) -> bool {
+fn needs_grant<T: CollectionValue>(cluster: &Cluster, id: &str, value: Option<&T>) -> bool {
     let value = value.map(|value| Value::of(value).expect("a valid object"));
-    let guard = Kind::of(T::COLLECTION).expect("a known collection").guard;
+    let guard = CollectionInfo::of(T::COLLECTION).expect("a known collection").guard;
     let needed = guard.permissions(&cluster.nodes[0].view, id, value.as_ref());
     needed.contains(&Permission::Granted(TokenGrant::Administrators))
 }

@@ -1,18 +1,18 @@
 //! Authorization codes: who gets one, who may redeem it, and what happens when one is used twice.
 
 use serde_json::Value as Json;
-use symbolon_core::ask::{Change, Context, Known, Outcome};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::login::{OpenSession, session};
-use symbolon_core::oauth::{Authorization, BearerError, ConfirmSignIn, Form, Presentation, Revoke, discovery};
-use symbolon_core::state::{Client, EntryId, EntryValue, Names, Profile, Sub, Subject, status};
+use symbolon_core::oauth::{Authorization, BearerError, ClientRequest, ConfirmSignIn, Form, Revoke, discovery};
+use symbolon_core::request::{Change, Context, Outcome, WorkResults};
+use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, EntryValue, Profile, Sub, status};
 use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later};
 use crate::oauth_fixture::*;
 
 #[test]
-fn an_app_with_a_secret_gets_fresh_tokens_while_the_person_is_signed_in() {
+fn confidential_client_refreshes_while_user_is_signed_in() {
     let mut flow = Flow::new();
     let web = basic("web", SECRET);
     let code = flow.code();
@@ -69,15 +69,15 @@ fn a_refresh_token_ends_with_the_session_and_with_a_stolen_code() {
 }
 
 #[test]
-fn an_app_that_revokes_too_many_tokens_of_one_person_loses_that_person_alone() {
+fn exceeding_revocation_quota_affects_only_that_user() {
     let mut flow = Flow::new();
     let code = flow.code();
     let token = flow.redeem(&code, "").expect("the code is good").access_token;
     let form = Form::parse(format!("token={token}").as_bytes()).expect("a form");
-    let question = Revoke::new(Presentation::new(Some(&basic("web", SECRET)), form));
+    let question = Revoke::new(ClientRequest::new(Some(&basic("web", SECRET)), form));
     let Outcome::Done { answer: Ok(()), changes } = flow.world.decide(&question) else { panic!("it is its own") };
     // The replica counts revocations by owner, and beyond the quota it revokes all of the owner's tokens.
-    let eva = Subject::Access { user: "eva", client: "web" }.entry();
+    let eva = CutoffSubject::Access { user: "eva", client: "web" }.entry();
     assert!(matches!(&changes[..], [Change::Void { owner: Some(owner), .. }] if *owner == eva), "{changes:?}");
 }
 
@@ -101,12 +101,12 @@ fn an_app_learns_who_signed_in() {
 }
 
 #[test]
-fn an_app_learns_how_somebody_signed_in() {
+fn app_receives_the_authentication_methods() {
     for (amr, acr) in [(&["pwd"][..], "1"), (&["pwd", "otp", "mfa"], "2"), (&["hwk", "mfa"], "2"), (&["hwk"], "1")] {
         let mut flow = Flow::new();
         flow.cookie = Flow::sign_in_by(&flow.world, amr);
         // No value of `acr_values` leads to a refusal.
-        let code = flow.back(&flow.query("&acr_values=9+gold"), true).swap_remove(0).1;
+        let code = flow.redirect_params(&flow.query("&acr_values=9+gold"), true).swap_remove(0).1;
         let first = flow.redeem(&code, "").expect("the code is the app's");
         let refresh = first.refresh_token.clone().expect("the app has a secret");
         let fresh = flow.refresh(&basic("web", SECRET), &refresh, "").expect("she is signed in");
@@ -139,7 +139,7 @@ fn a_code_that_is_used_twice_ends_its_tokens() {
 }
 
 #[test]
-fn who_cannot_prove_that_a_code_is_theirs_neither_uses_nor_ends_it() {
+fn redemption_without_proof_neither_uses_nor_revokes_the_code() {
     let mut flow = Flow::new();
     let code = flow.code();
     let web = basic("web", SECRET);
@@ -189,7 +189,7 @@ fn a_code_ends_with_its_time_and_with_the_session() {
 }
 
 #[test]
-fn a_browser_is_sent_only_to_addresses_that_are_registered() {
+fn only_registered_redirect_uris_are_accepted() {
     let flow = Flow::new();
     let with = |from: &str, to: &str| flow.query("").replace(from, to);
     for (query, problem) in [
@@ -216,7 +216,7 @@ fn a_browser_is_sent_only_to_addresses_that_are_registered() {
         (flow.query("&prompt=none+login"), "invalid_request"),
         (flow.query("&max_age=x"), "invalid_request"),
     ] {
-        assert_eq!(flow.back(&query, true)[0], ("error".to_owned(), error.to_owned()), "{query}");
+        assert_eq!(flow.redirect_params(&query, true)[0], ("error".to_owned(), error.to_owned()), "{query}");
     }
     // RFC 8252, section 7.3: a native app listens on any free loopback port.
     let phone = |address: &str| {
@@ -234,10 +234,14 @@ fn a_browser_is_sent_only_to_addresses_that_are_registered() {
 }
 
 #[test]
-fn who_signs_in_after_a_cutoff_stays_in_though_another_node_has_not_heard_of_it() {
+fn sign_in_after_cutoff_is_valid_on_node_without_the_cutoff() {
     let (mut behind, mut ahead) = (Flow::new(), Flow::new());
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    ahead.world.view.entries.insert(later(86_400), Subject::User("eva").entry(), Names::one(replica, 1).write());
+    ahead.world.view.entries.insert(
+        later(86_400),
+        CutoffSubject::User("eva").entry(),
+        CutoffVector::one(replica, 1).write(),
+    );
     let former = behind.code();
     behind.cookie = Flow::sign_in(&ahead.world);
     let code = behind.code();
@@ -248,14 +252,14 @@ fn who_signs_in_after_a_cutoff_stays_in_though_another_node_has_not_heard_of_it(
 }
 
 #[test]
-fn an_app_that_expects_somebody_else_gets_nothing() {
+fn request_for_a_different_user_gets_no_code() {
     let flow = Flow::new();
     let hint = |sub: Sub| {
         use base64::Engine;
         let claims = format!(r#"{{"sub":"{sub}"}}"#);
         format!("&id_token_hint=x.{}.x", base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(claims))
     };
-    let silent = |more: &str| flow.back(&flow.query(&format!("&prompt=none{more}")), true)[0].clone();
+    let silent = |more: &str| flow.redirect_params(&flow.query(&format!("&prompt=none{more}")), true)[0].clone();
     assert_eq!(silent(&hint(EVA)).0, "code");
     assert_eq!(silent(&hint(Sub([8; 16]))).1, "login_required");
     assert_eq!(silent("&id_token_hint=x").1, "login_required");
@@ -264,23 +268,23 @@ fn an_app_that_expects_somebody_else_gets_nothing() {
 }
 
 #[test]
-fn a_person_signs_in_when_the_app_wants_it() {
+fn app_can_require_reauthentication() {
     let mut flow = Flow::new();
     let asks = |flow: &Flow, query: &str, is_signed_in| {
         matches!(flow.authorize(query, is_signed_in), Authorization::SignIn { .. })
     };
     assert!(asks(&flow, &flow.query(""), false) && !asks(&flow, &flow.query(""), true));
-    assert_eq!(flow.back(&flow.query("&prompt=none"), false)[0].1, "login_required");
+    assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), false)[0].1, "login_required");
     flow.world.now = later(100);
     let (aged, again) = (flow.query("&max_age=99"), flow.query("&prompt=login"));
     assert!(asks(&flow, &aged, true) && !asks(&flow, &flow.query("&max_age=100"), true) && asks(&flow, &again, true));
 
     // The proof of a sign-in holds for this request and this session alone.
     let session = {
-        let known = Known::default();
+        let known = WorkResults::default();
         let on =
             Context { state: &flow.world.view, known: &known, now: flow.world.reading(), crypto: &flow.world.crypto };
-        session::seal(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key")
+        session::issue(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key")
     };
     let confirm = ConfirmSignIn { query: again.clone(), session: session.1 };
     let Outcome::Done { answer: Some(proven), .. } = flow.world.decide(&confirm) else { panic!("it can sign") };

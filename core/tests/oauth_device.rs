@@ -1,12 +1,12 @@
 //! Devices without a browser: what they ask for, who may answer, and what they get on any node.
 
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::config::MAX_USER_CODES;
 use symbolon_core::login::{Session, session};
 use symbolon_core::oauth::{
-    AnswerDevice, AuthorizeDevice, DeviceAuthorization, DeviceFault, FindDevice, Form, IssueToken, Issued,
-    Presentation, Revoke, TokenReply, WaitingDevice,
+    AnswerDevice, AuthorizeDevice, ClientRequest, DeviceAuthorization, DeviceFault, FindDevice, Form, GrantedTokens,
+    IssueToken, Revoke, TokenReply, WaitingDevice,
 };
+use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{
     Client, ClientAuthMethod, DataKey, DeviceRequest, EntryId, EntryKind, EntryValue, Profile, Scope, Sub, UserCode,
     status,
@@ -45,9 +45,9 @@ impl Flow {
     }
 
     fn sign_in(world: &World) -> (String, Session) {
-        let known = Known::default();
+        let known = WorkResults::default();
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-        let (cookie, session) = session::seal(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
+        let (cookie, session) = session::issue(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
         (cookie.to_string(), session)
     }
 
@@ -78,7 +78,7 @@ impl Flow {
     fn poll(&mut self, who: &str, code: &DeviceAuthorization, more: &str) -> Result<TokenReply, &'static str> {
         let form = format!("grant_type={DEVICE}&device_code={}{more}", code.device_code);
         let question = IssueToken(present(who, &form));
-        self.ask(&question).map_err(|_| "missing")?.map(Issued::sign).map_err(|error| error.error)
+        self.ask(&question).map_err(|_| "missing")?.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     fn poll_tv(&mut self, code: &DeviceAuthorization) -> Result<TokenReply, &'static str> {
@@ -95,8 +95,8 @@ impl Flow {
     }
 }
 
-fn present(who: &str, form: &str) -> Presentation {
-    Presentation::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
+fn present(who: &str, form: &str) -> ClientRequest {
+    ClientRequest::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
 }
 
 fn later(seconds: u64) -> Wall {
@@ -104,7 +104,7 @@ fn later(seconds: u64) -> Wall {
 }
 
 #[test]
-fn a_device_gets_tokens_for_whoever_types_its_code() {
+fn device_gets_tokens_for_the_approving_user() {
     let mut flow = Flow::new();
     let code = flow.tv();
     assert_eq!((code.expires_in, code.interval, &*code.verification_uri), (600, 5, "https://id.example/ui/device"));
@@ -133,7 +133,7 @@ fn a_device_gets_tokens_for_whoever_types_its_code() {
 }
 
 #[test]
-fn a_device_with_a_secret_refreshes_and_is_told_when_that_is_over() {
+fn confidential_device_refreshes_until_grant_ends() {
     let mut flow = Flow::new();
     let board = basic("board", SECRET);
     let code = flow.begin(&board, "scope=read").expect("it may have the grant");
@@ -180,7 +180,7 @@ fn a_refusal_an_expiry_and_a_sign_out_end_a_request() {
 }
 
 #[test]
-fn only_clients_that_were_given_the_grant_begin() {
+fn device_authorization_requires_the_grant_type() {
     let mut flow = Flow::new();
     for (who, form, error) in [
         ("", "client_id=spa", "unauthorized_client"),
@@ -196,7 +196,7 @@ fn only_clients_that_were_given_the_grant_begin() {
 }
 
 #[test]
-fn a_device_code_is_good_for_its_client_alone_and_forged_by_nobody() {
+fn device_code_is_bound_to_its_client_and_unforgeable() {
     let mut flow = Flow::new();
     let code = flow.tv();
     let board = basic("board", SECRET);
@@ -228,7 +228,7 @@ fn tokens_are_for_the_services_that_the_page_showed() {
 }
 
 #[test]
-fn two_answers_that_disagree_give_nothing() {
+fn conflicting_answers_deny_the_device() {
     let (mut here, mut there) = (Flow::new(), Flow::new());
     let code = here.tv();
     let meet = |one: &mut Flow, other: &Flow| {
@@ -251,7 +251,7 @@ fn two_answers_that_disagree_give_nothing() {
 }
 
 #[test]
-fn whatever_nodes_hear_in_whatever_order_they_agree() {
+fn device_request_join_is_independent_of_order() {
     use DeviceRequest::{Allowed, Denied, Pending};
     let said = [
         Pending(b"one"),
@@ -281,7 +281,7 @@ fn whatever_nodes_hear_in_whatever_order_they_agree() {
 }
 
 #[test]
-fn codes_are_read_as_people_type_them() {
+fn user_code_parsing_accepts_typed_variants() {
     let code = UserCode::random(*b"a random");
     let shown = code.to_string();
     assert!(shown.len() == 9 && shown.as_bytes()[4] == b'-');

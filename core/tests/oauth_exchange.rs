@@ -1,11 +1,12 @@
 //! Token exchange: what a service gets in place of a token that it received, who refuses that, and what ends it.
 
 use serde_json::{Value as Json, json};
-use symbolon_core::ask::Outcome;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
-use symbolon_core::oauth::{IssueToken, Issued, MAX_TOKEN_BYTES, TokenReply};
+use symbolon_core::oauth::{GrantedTokens, IssueToken, MAX_TOKEN_BYTES, TokenReply};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{
-    Client, ClientAuthMethod, DataKey, EntryId, EntryValue, ExchangeRule, KnownCutoffs, Names, Scope, Subject, status,
+    Client, ClientAuthMethod, CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, ExchangeRule, KnownCutoffs,
+    Scope, status,
 };
 
 use crate::oauth_fixture::flow::{Flow, later, present};
@@ -55,7 +56,7 @@ impl Chain {
         match self.flow.world.decide(&IssueToken(present(&basic(who, SECRET), &form))) {
             Outcome::Done { answer, changes } => {
                 assert!(changes.is_empty(), "an exchange leaves nothing behind");
-                answer.map(Issued::sign).map_err(|error| (error.error, None))
+                answer.map(GrantedTokens::sign).map_err(|error| (error.error, None))
             }
             Outcome::Missing(wanted, answer) => Err((answer.expect_err("it is refused").error, Some(wanted.thing))),
             Outcome::Work(work) => panic!("{work:?}"),
@@ -72,7 +73,7 @@ impl Chain {
 }
 
 /// An action that ends the grant of the original token.
-type End = &'static dyn Fn(&mut Flow, &TokenReply);
+type RevokeAction = &'static dyn Fn(&mut Flow, &TokenReply);
 
 fn rule(audience: &[&str], scopes: &[&str]) -> ExchangeRule {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
@@ -80,9 +81,9 @@ fn rule(audience: &[&str], scopes: &[&str]) -> ExchangeRule {
 }
 
 /// Ends whatever this subject has.
-fn cut(flow: &mut Flow, subject: Subject<'_>) {
+fn cut_off(flow: &mut Flow, subject: CutoffSubject<'_>) {
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(later(86_400), subject.entry(), Names::one(replica, 1).write());
+    flow.world.view.entries.insert(later(86_400), subject.entry(), CutoffVector::one(replica, 1).write());
 }
 
 fn acting(token: &str) -> String {
@@ -90,7 +91,7 @@ fn acting(token: &str) -> String {
 }
 
 #[test]
-fn a_service_calls_the_next_one_for_the_same_person() {
+fn exchanged_token_keeps_the_user() {
     let mut chain = Chain::new();
     let first = chain.first();
     let reply = chain.exchange("shop", &first.access_token, "").expect("the rule says so");
@@ -110,7 +111,7 @@ fn a_service_calls_the_next_one_for_the_same_person() {
 }
 
 #[test]
-fn those_who_act_are_named_one_within_the_other() {
+fn actor_claims_are_nested() {
     let mut chain = Chain::new();
     let first = chain.first().access_token;
     let second =
@@ -138,7 +139,7 @@ fn those_who_act_are_named_one_within_the_other() {
 }
 
 #[test]
-fn a_token_ends_no_later_than_those_that_were_shown() {
+fn exchanged_token_expires_no_later_than_presented_tokens() {
     let mut chain = Chain::new();
     let first = chain.first();
     chain.flow.world.now = later(first.expires_in - 10);
@@ -153,7 +154,7 @@ fn a_token_ends_no_later_than_those_that_were_shown() {
 }
 
 #[test]
-fn a_service_passes_on_what_another_one_does_for_itself() {
+fn client_credentials_token_can_be_exchanged() {
     let chain = Chain::new();
     let own = chain.own("shop");
     let reply = chain.exchange("shop", &own, "").expect("its own token is its own");
@@ -166,19 +167,19 @@ fn a_service_passes_on_what_another_one_does_for_itself() {
 }
 
 #[test]
-fn whatever_ends_the_first_token_s_grant_ends_what_came_from_it() {
-    let ends: [(&str, End); 9] = [
+fn revoking_original_grant_revokes_exchanged_tokens() {
+    let ends: [(&str, RevokeAction); 9] = [
         ("revoked", &|flow, first| {
             let refresh = first.refresh_token.as_deref().expect("web has a secret");
             assert_eq!(flow.revoke(&basic("web", SECRET), refresh), Ok(()));
         }),
         ("user disabled", &|flow, _| flow.world.put_value(status::USERS, "eva", status::denied())),
-        ("signed out everywhere", &|flow, _| cut(flow, Subject::User("eva"))),
-        ("everybody", &|flow, _| cut(flow, Subject::Everybody)),
-        ("app removed by its user", &|flow, _| cut(flow, Subject::Access { user: "eva", client: "web" })),
-        ("first client cut off", &|flow, _| cut(flow, Subject::Client("web"))),
+        ("signed out everywhere", &|flow, _| cut_off(flow, CutoffSubject::User("eva"))),
+        ("everybody", &|flow, _| cut_off(flow, CutoffSubject::Everybody)),
+        ("app removed by its user", &|flow, _| cut_off(flow, CutoffSubject::Access { user: "eva", client: "web" })),
+        ("first client cut off", &|flow, _| cut_off(flow, CutoffSubject::Client("web"))),
         ("first client deleted", &|flow, _| flow.world.delete_client("web")),
-        ("own client cut off", &|flow, _| cut(flow, Subject::Client("stock"))),
+        ("own client cut off", &|flow, _| cut_off(flow, CutoffSubject::Client("stock"))),
         ("own client deleted", &|flow, _| flow.world.delete_client("stock")),
     ];
     for (what, end) in ends {
@@ -194,13 +195,18 @@ fn whatever_ends_the_first_token_s_grant_ends_what_came_from_it() {
 }
 
 #[test]
-fn a_cutoff_that_was_known_at_the_beginning_ends_nothing() {
+fn cutoff_known_at_issuance_revokes_nothing() {
     let mut chain = Chain::new();
-    let subjects = [Subject::Everybody, Subject::User("eva"), Subject::Client("web"), Subject::Client("shop")];
-    let accesses = ["web", "shop"].map(|client| Subject::Access { user: "eva", client });
-    subjects.into_iter().chain(accesses).for_each(|subject| cut(&mut chain.flow, subject));
+    let subjects = [
+        CutoffSubject::Everybody,
+        CutoffSubject::User("eva"),
+        CutoffSubject::Client("web"),
+        CutoffSubject::Client("shop"),
+    ];
+    let accesses = ["web", "shop"].map(|client| CutoffSubject::Access { user: "eva", client });
+    subjects.into_iter().chain(accesses).for_each(|subject| cut_off(&mut chain.flow, subject));
     let view = &chain.flow.world.view;
-    assert!(view.voids(&subjects, &KnownCutoffs::default()));
+    assert!(view.is_revoked_by_cutoff(&subjects, &KnownCutoffs::default()));
     chain.flow.cookie = Flow::sign_in(&chain.flow.world);
     let first = chain.first().access_token;
     let second = chain.exchange("shop", &first, "").expect("she signed in after all that").access_token;
@@ -209,7 +215,7 @@ fn a_cutoff_that_was_known_at_the_beginning_ends_nothing() {
 }
 
 #[test]
-fn the_rule_of_an_administrator_is_the_limit() {
+fn exchange_is_limited_by_its_rule() {
     let mut chain = Chain::new();
     let first = chain.first().access_token;
     let shop = |chain: &Chain, more: &str| {
@@ -243,7 +249,7 @@ fn the_rule_of_an_administrator_is_the_limit() {
 }
 
 #[test]
-fn what_is_shown_has_to_be_good_and_meant_for_who_shows_it() {
+fn presented_token_must_be_valid_and_intended_for_the_caller() {
     let mut chain = Chain::new();
     let first = chain.first();
     let (token, own) = (first.access_token.clone(), chain.own("shop"));
@@ -283,7 +289,7 @@ fn what_is_shown_has_to_be_good_and_meant_for_who_shows_it() {
 }
 
 #[test]
-fn a_key_or_a_person_that_is_not_here_yet_is_asked_for() {
+fn missing_key_or_user_triggers_peer_lookup() {
     let mut chain = Chain::new();
     let first = chain.first().access_token;
     let kid = chain.flow.world.sign_with_new_key();

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::{CreateClient, RotateSigningKey, WithdrawSigningKey};
-use symbolon_core::ask::{Outcome, at_once};
 use symbolon_core::config::MAX_SESSION_AGE;
 use symbolon_core::crypto::JwsAlgorithm;
-use symbolon_core::oauth::{CheckLogoutRedirect, FindLogoutRedirect, Leaving, SignOut, jwks};
+use symbolon_core::oauth::{CheckLogoutRedirect, FindLogoutRedirect, LogoutOutcome, SignOut, jwks};
+use symbolon_core::request::{Outcome, try_from_view};
 use symbolon_core::state::{Client, KeyStage};
 use symbolon_core::time::Now;
 
@@ -44,25 +44,25 @@ fn a_hint_outlives_its_key_on_every_node_until_the_key_is_withdrawn() {
         cluster.elapsed_ms += 3_600_000; // All sleep together: no clock moves against another.
         cluster.run_ms(10_000);
     }
-    let accepts = |cluster: &Cluster, place: usize, hint: &str, after: Duration| {
-        let (node, Now { wall, tick }) = (&cluster.nodes[place], cluster.now(place));
+    let accepts = |cluster: &Cluster, index: usize, hint: &str, after: Duration| {
+        let (node, Now { wall, tick }) = (&cluster.nodes[index], cluster.now(index));
         let query = query(&[("id_token_hint", hint), ("post_logout_redirect_uri", BYE)]);
         let now = Now { wall: wall.after(after), tick: tick.after(after) };
-        let answer = at_once(&SignOut { query, cookie: None }, &node.view, now, &node.crypto);
-        matches!(answer, Some(Leaving::AtOnce(_, Some(_))))
+        let answer = try_from_view(&SignOut { query, cookie: None }, &node.view, now, &node.crypto);
+        matches!(answer, Some(LogoutOutcome::AtOnce(_, Some(_))))
     };
-    for place in 0..2 {
-        let (view, now) = (&cluster.nodes[place].view, cluster.now(place).wall);
+    for index in 0..2 {
+        let (view, now) = (&cluster.nodes[index].view, cluster.now(index).wall);
         assert!(!view.token_keys.contains_key(&signer.kid) && !jwks(view, now).to_string().contains(&*signer.kid));
         assert!(view.verify_jws("JWT", &hint, now).is_err());
-        assert!(accepts(&cluster, place, &hint, Duration::ZERO));
-        assert!(accepts(&cluster, place, &hint, MAX_SESSION_AGE - Duration::from_secs(26 * 3600)));
-        assert!(!accepts(&cluster, place, &hint, MAX_SESSION_AGE));
-        assert!(!accepts(&cluster, place, &forged, Duration::ZERO));
+        assert!(accepts(&cluster, index, &hint, Duration::ZERO));
+        assert!(accepts(&cluster, index, &hint, MAX_SESSION_AGE - Duration::from_secs(26 * 3600)));
+        assert!(!accepts(&cluster, index, &hint, MAX_SESSION_AGE));
+        assert!(!accepts(&cluster, index, &forged, Duration::ZERO));
     }
     cluster.ask(1, WithdrawSigningKey { kid: signer.kid.to_string() }).expect("a retired key can be withdrawn");
     cluster.run_ms(5_000);
-    assert!((0..2).all(|place| !accepts(&cluster, place, &hint, Duration::ZERO)));
+    assert!((0..2).all(|index| !accepts(&cluster, index, &hint, Duration::ZERO)));
 }
 
 #[test]
@@ -78,8 +78,11 @@ fn a_retired_key_serves_hints_at_both_endpoints_but_no_access_token() {
     flow.world.now = later(20);
     assert!(flow.userinfo(&tokens).is_err());
     let question = SignOut { query: query(&[("id_token_hint", &hint)]), cookie: Some(flow.cookie.clone().into()) };
-    assert!(matches!(flow.world.decide(&question), Outcome::Done { answer: Leaving::AtOnce(Some(_), None), .. }));
-    assert_eq!(flow.back(&flow.query(&format!("&prompt=none&id_token_hint={hint}")), true)[0].0, "code");
+    assert!(matches!(
+        flow.world.decide(&question),
+        Outcome::Done { answer: LogoutOutcome::AtOnce(Some(_), None), .. }
+    ));
+    assert_eq!(flow.redirect_params(&flow.query(&format!("&prompt=none&id_token_hint={hint}")), true)[0].0, "code");
 }
 
 #[test]

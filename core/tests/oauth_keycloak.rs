@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::EditClient;
-use symbolon_core::ask::{Outcome, Refusal, Work};
-use symbolon_core::oauth::{Authorization, Authorize, Leaving, NotifyApps, SignOut, TokenReply};
+use symbolon_core::oauth::{Authorization, Authorize, LogoutOutcome, NotifyApps, SignOut, TokenReply};
+use symbolon_core::request::{Outcome, Refusal, Work};
 use symbolon_core::state::{Client, ClientAuthMethod, EntryId, Profile, SettingValue, StoredSection};
 
 use crate::oauth_fixture::flow::{Flow, later};
@@ -36,8 +36,8 @@ fn list(items: &[&str]) -> Vec<String> {
 fn tokens(flow: &mut Flow) -> TokenReply {
     let question = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
     let Outcome::Done { changes, .. } = flow.world.decide(&question) else { panic!("it is decided") };
-    flow.carry_out(changes);
-    let back = flow.back(&flow.query(""), true);
+    flow.apply(changes);
+    let back = flow.redirect_params(&flow.query(""), true);
     assert_eq!(back[2], ("iss".to_owned(), REALM.to_owned()));
     flow.redeem(&back[0].1, "").expect("the code is valid")
 }
@@ -65,7 +65,8 @@ fn id_tokens_and_access_tokens_are_not_interchangeable_despite_equal_headers() {
     assert_eq!(part(&id_token, 0), part(&tokens.access_token, 0));
     for (hint, is_accepted) in [(&id_token, true), (&tokens.access_token, false)] {
         let question = SignOut { query: format!("id_token_hint={hint}"), cookie: Some(flow.cookie.clone().into()) };
-        let is_at_once = matches!(flow.world.decide(&question), Outcome::Done { answer: Leaving::AtOnce(..), .. });
+        let is_at_once =
+            matches!(flow.world.decide(&question), Outcome::Done { answer: LogoutOutcome::AtOnce(..), .. });
         assert_eq!(is_at_once, is_accepted);
     }
     assert!(flow.userinfo(&TokenReply { access_token: id_token, ..tokens }).is_err());

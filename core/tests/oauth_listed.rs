@@ -1,9 +1,9 @@
-//! The list of apps with access to a person's account has every app with a refresh token, with or without consent.
+//! Tests that a user's connected apps include every app with a refresh token, with or without consent.
 
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
-use symbolon_core::oauth::TakeBack;
-use symbolon_core::state::{Client, ClientAuthMethod, EntryId, ListedApp, Names, Subject};
+use symbolon_core::oauth::RevokeConsent;
+use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
+use symbolon_core::state::{Client, ClientAuthMethod, CutoffSubject, CutoffVector, EntryId, ListedApp};
 
 use crate::oauth_fixture::flow::{Flow, later};
 use crate::oauth_fixture::*;
@@ -14,7 +14,7 @@ fn listed(flow: &Flow) -> Vec<ListedApp> {
 
 fn connect(flow: &mut Flow, scope: &str) -> String {
     let query = flow.query("").replace("openid+email", scope);
-    let code = flow.back(&query, true)[0].1.clone();
+    let code = flow.redirect_params(&query, true)[0].1.clone();
     flow.redeem(&code, "").expect("the code is good").refresh_token.expect("it may have one")
 }
 
@@ -24,7 +24,7 @@ fn end_session(flow: &mut Flow) {
 }
 
 #[test]
-fn an_app_that_need_not_ask_is_listed_until_the_session_ends() {
+fn app_without_consent_is_listed_until_the_session_ends() {
     let mut flow = Flow::new();
     assert!(listed(&flow).is_empty());
     connect(&mut flow, "openid");
@@ -37,7 +37,7 @@ fn an_app_that_need_not_ask_is_listed_until_the_session_ends() {
 }
 
 #[test]
-fn an_app_that_stays_connected_is_listed_while_the_person_is_away() {
+fn app_with_offline_access_stays_listed_after_sign_out() {
     let mut flow = Flow::new();
     let token = connect(&mut flow, "openid+offline_access");
     end_session(&mut flow);
@@ -45,19 +45,19 @@ fn an_app_that_stays_connected_is_listed_while_the_person_is_away() {
     assert!(app.stays_connected);
 
     // She removes it.
-    let question = TakeBack { user: "eva".into(), client: "web".into() };
+    let question = RevokeConsent { user: "eva".into(), client: "web".into() };
     let Outcome::Missing(wanted, ()) = flow.world.decide(&question) else {
         panic!("peers may know what she allowed")
     };
-    let mut known = Known::default();
-    known.learn_nowhere(wanted);
+    let mut known = WorkResults::default();
+    known.record_not_found(wanted);
     let world = &flow.world;
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = question.decide(&on) else { panic!("it ends") };
-    let cutoff = Subject::Access { user: "eva", client: "web" }.entry();
+    let cutoff = CutoffSubject::Access { user: "eva", client: "web" }.entry();
     assert!(changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == cutoff)));
     let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(later(99_999), cutoff, Names::one(writer, 1).write());
+    flow.world.view.entries.insert(later(99_999), cutoff, CutoffVector::one(writer, 1).write());
     assert!(listed(&flow).is_empty());
     assert_eq!(flow.refresh(&basic("web", SECRET), &token, "").map(drop), Err("invalid_grant"));
 }

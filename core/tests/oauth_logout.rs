@@ -1,8 +1,8 @@
 //! Logout: immediate for an app of this session, after a confirmation for any other caller. Every app is notified.
 
-use symbolon_core::ask::{Change, Outcome, Work};
-use symbolon_core::oauth::{Authorize, FindLogoutRedirect, Leaving, NotifyApps, SignOut, TokenReply};
-use symbolon_core::state::{Client, EntryId, Names, Subject, status};
+use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, NotifyApps, SignOut, TokenReply};
+use symbolon_core::request::{Change, Outcome, Work};
+use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, status};
 
 use crate::oauth_fixture::flow::{Flow, later};
 use crate::oauth_fixture::*;
@@ -17,7 +17,7 @@ fn with_logout_redirect() -> Flow {
     flow
 }
 
-fn sign_out(flow: &Flow, parameters: &[(&str, &str)], is_signed_in: bool) -> Leaving {
+fn sign_out(flow: &Flow, parameters: &[(&str, &str)], is_signed_in: bool) -> LogoutOutcome {
     let query = serde_urlencoded::to_string(parameters).expect("pairs");
     let cookie = is_signed_in.then(|| flow.cookie.clone().into());
     match flow.world.decide(&SignOut { query, cookie }) {
@@ -30,25 +30,28 @@ fn sign_out(flow: &Flow, parameters: &[(&str, &str)], is_signed_in: bool) -> Lea
 fn tokens(flow: &mut Flow) -> TokenReply {
     let question = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
     let Outcome::Done { changes, .. } = flow.world.decide(&question) else { panic!("it is decided") };
-    flow.carry_out(changes);
+    flow.apply(changes);
     let code = flow.code();
     flow.redeem(&code, "").expect("the code is good")
 }
 
 #[test]
-fn an_app_signs_out_whom_it_signed_in_and_nobody_else() {
+fn app_can_sign_out_only_the_session_of_its_token() {
     let mut flow = with_logout_redirect();
     let token = tokens(&mut flow).id_token.expect("an ID token");
     let hint = ("id_token_hint", token.as_str());
-    let Leaving::AtOnce(Some(session), Some(redirect)) =
+    let LogoutOutcome::AtOnce(Some(session), Some(redirect)) =
         sign_out(&flow, &[hint, ("post_logout_redirect_uri", BYE), ("state", "a b")], true)
     else {
         panic!("it is the app of this session")
     };
     assert_eq!((session.user.as_str(), redirect.address), ("eva", format!("{BYE}?state=a+b")));
-    assert!(matches!(sign_out(&flow, &[hint], true), Leaving::AtOnce(Some(_), None)));
+    assert!(matches!(sign_out(&flow, &[hint], true), LogoutOutcome::AtOnce(Some(_), None)));
     flow.world.now = later(3600);
-    assert!(matches!(sign_out(&flow, &[hint], true), Leaving::AtOnce(Some(_), None)), "also when it has expired");
+    assert!(
+        matches!(sign_out(&flow, &[hint], true), LogoutOutcome::AtOnce(Some(_), None)),
+        "also when it has expired"
+    );
 
     let forged = format!("{}x", &token[..token.len() - 1]);
     for asked in [
@@ -58,32 +61,36 @@ fn an_app_signs_out_whom_it_signed_in_and_nobody_else() {
         vec![hint, ("client_id", "phone")],
         vec![hint, ("post_logout_redirect_uri", "https://evil.example/")],
     ] {
-        assert!(matches!(sign_out(&flow, &asked, true), Leaving::Ask(_)), "{asked:?}");
-        assert_eq!(sign_out(&flow, &asked, false), Leaving::AtOnce(None, None), "and it leads nowhere: {asked:?}");
+        assert!(matches!(sign_out(&flow, &asked, true), LogoutOutcome::Ask(_)), "{asked:?}");
+        assert_eq!(
+            sign_out(&flow, &asked, false),
+            LogoutOutcome::AtOnce(None, None),
+            "and it leads nowhere: {asked:?}"
+        );
     }
     // Somebody who signed in later is not signed out by an old token.
     flow.cookie = Flow::sign_in(&flow.world);
-    assert!(matches!(sign_out(&flow, &[hint, ("post_logout_redirect_uri", BYE)], true), Leaving::Ask(_)));
+    assert!(matches!(sign_out(&flow, &[hint, ("post_logout_redirect_uri", BYE)], true), LogoutOutcome::Ask(_)));
 }
 
 #[test]
-fn every_app_of_a_session_hears_that_it_is_over() {
+fn every_app_of_a_session_is_notified_of_logout() {
     let mut flow = with_logout_redirect();
     let id = claims(tokens(&mut flow).id_token.as_deref().expect("an ID token"));
     let sid = flow.session().sid;
-    assert_eq!(flow.world.view.untold(), [[0; 16]; 0], "the session goes on");
+    assert_eq!(flow.world.view.pending_logouts(), [[0; 16]; 0], "the session goes on");
     assert!(
         matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: true, changes } if changes.is_empty())
     );
     let before = flow.world.view.clone();
     flow.world.view.entries.insert(later(99_999), EntryId::session(sid), Default::default());
-    assert_eq!(flow.world.view.untold(), [sid]);
+    assert_eq!(flow.world.view.pending_logouts(), [sid]);
     let Outcome::Work(Work::Tell { app, address, text, signer, source }) = flow.world.decide(&NotifyApps { sid })
     else {
         panic!("the app is told")
     };
     assert_eq!((app.as_str(), address.as_str()), ("web", "https://app.example/heard"));
-    assert_eq!(source, symbolon_core::ask::UrlSource::Administrator);
+    assert_eq!(source, symbolon_core::request::UrlSource::Administrator);
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     flow.world.put("web", &Client { is_self_registered: Some(true), ..web.clone() });
     assert!(
@@ -114,12 +121,16 @@ fn every_app_of_a_session_hears_that_it_is_over() {
         node: symbolon_core::crdt::NodeId([9; 16]),
         incarnation: symbolon_core::crdt::Incarnation(1),
     };
-    flow.world.view.entries.insert(later(99_999), Subject::User("eva").entry(), Names::one(replica, 1).write());
-    assert_eq!(flow.world.view.untold(), [sid]);
+    flow.world.view.entries.insert(
+        later(99_999),
+        CutoffSubject::User("eva").entry(),
+        CutoffVector::one(replica, 1).write(),
+    );
+    assert_eq!(flow.world.view.pending_logouts(), [sid]);
 }
 
 #[test]
-fn a_visit_is_remembered_once() {
+fn session_records_each_client_once() {
     let mut flow = with_logout_redirect();
     let visit = |flow: &Flow| {
         let question = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
@@ -128,12 +139,12 @@ fn a_visit_is_remembered_once() {
     };
     let changes = visit(&flow);
     assert!(matches!(&changes[..], [Change::Enter { .. }]));
-    flow.carry_out(changes);
+    flow.apply(changes);
     assert!(visit(&flow).is_empty());
 }
 
 #[test]
-fn whoever_signs_out_without_a_token_of_their_session_finds_a_way_back() {
+fn logout_without_matching_hint_can_return_to_the_app() {
     let mut flow = with_logout_redirect();
     let earlier = tokens(&mut flow).id_token.expect("an ID token");
     flow.cookie = Flow::sign_in(&flow.world);

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{CreateGiven, DeleteClient, EditClient, Given, Register, new_client};
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question, Refusal, UrlSource, Work, Worked};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, Register, new_client};
 use symbolon_core::config::*;
 use symbolon_core::oauth::*;
+use symbolon_core::request::{Change, Context, Outcome, Question, Refusal, UrlSource, Work, WorkResult, WorkResults};
 use symbolon_core::state::{AppRule, Capability, Client, ClientAuthMethod, McpServerMark, mcp_client_key};
 
 use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, present};
@@ -16,7 +16,7 @@ use crate::oauth_fixture::{ISSUER, SECRET, basic, claims};
 
 const TOOLS: &str = "https://tools.example/mcp";
 const DOCUMENT: &str = "https://agent.example/client.json";
-const BACK: &str = "https://agent.example/back";
+const REDIRECT_URI: &str = "https://agent.example/back";
 
 /// A node, and a web server that publishes `document` at every URL.
 struct Mcp {
@@ -27,8 +27,7 @@ struct Mcp {
 
 impl Mcp {
     fn without_server() -> Mcp {
-        let document =
-            json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [BACK, "http://localhost/cb"] });
+        let document = json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [REDIRECT_URI, "http://localhost/cb"] });
         Mcp { flow: Flow::new(), document, fetches: 0 }
     }
 
@@ -41,7 +40,7 @@ impl Mcp {
 
     /// Decides a question and applies its changes, except cutoffs, which the simulator covers.
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
-        let (world, mut known) = (&mut self.flow.world, Known::default());
+        let (world, mut known) = (&mut self.flow.world, WorkResults::default());
         let (answer, changes) = loop {
             let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
             match question.decide(&on) {
@@ -50,7 +49,7 @@ impl Mcp {
                 Outcome::Work(Work::Fetch { address, source, .. }) => {
                     assert_eq!(source, UrlSource::SelfRegistered);
                     self.fetches += 1;
-                    known.learn(Worked::Fetched {
+                    known.learn(WorkResult::Fetched {
                         address,
                         text: Some(self.document.to_string().into()),
                         is_fresh: true,
@@ -76,8 +75,9 @@ impl Mcp {
     /// Adds a server. The error is the refused field.
     fn add(&mut self, id: &str, mut profile: Json) -> Result<(), String> {
         profile["client_name"] = id.into();
-        let given = Given { id: Some(id.into()), secret: Some(SECRET.to_owned().into()), ..Given::default() };
-        match self.ask(CreateGiven(new_client(&profile).expect("a profile"), given)) {
+        let given =
+            ClientOptions { id: Some(id.into()), secret: Some(SECRET.to_owned().into()), ..ClientOptions::default() };
+        match self.ask(CreateClientWithOptions(new_client(&profile).expect("a profile"), given)) {
             Ok(_) => Ok(()),
             Err(Refusal::Invalid(invalid)) => Err(invalid.field.to_string()),
             Err(other) => panic!("{other:?}"),
@@ -101,7 +101,7 @@ impl Mcp {
     fn code(&mut self, query: &str) -> Result<String, String> {
         match self.visit(query) {
             Authorization::Consent(page) => {
-                let next = self.ask(Allow { request: page.request, cookie: self.flow.cookie.clone().into() });
+                let next = self.ask(GrantConsent { request: page.request, cookie: self.flow.cookie.clone().into() });
                 self.code(&next.expect("consent is accepted"))
             }
             Authorization::Back(address) => {
@@ -117,7 +117,7 @@ impl Mcp {
 
     fn token(&mut self, client: &str, form: &str) -> Result<TokenReply, &'static str> {
         let answer = self.ask(IssueToken(present("", &format!("client_id={client}&{form}"))));
-        answer.map(Issued::sign).map_err(|error| error.error)
+        answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     fn redeem(&mut self, client: &str, back: &str, code: &str) -> Result<TokenReply, &'static str> {
@@ -157,8 +157,8 @@ fn everything_is_off_until_a_server_exists() {
         let metadata = current_discovery(&mcp.flow.world.view);
         assert_eq!(metadata["registration_endpoint"].is_string(), is_on);
         assert_eq!(metadata["client_id_metadata_document_supported"] == true, is_on);
-        assert_eq!(mcp.register(json!({ "redirect_uris": [BACK] })).is_ok(), is_on);
-        assert_eq!((mcp.code(&query(DOCUMENT, BACK, "")).is_ok(), mcp.fetches > 0), (is_on, is_on));
+        assert_eq!(mcp.register(json!({ "redirect_uris": [REDIRECT_URI] })).is_ok(), is_on);
+        assert_eq!((mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).is_ok(), mcp.fetches > 0), (is_on, is_on));
         if !is_on {
             mcp.add("tools", json!({ "mcp_resource": TOOLS })).expect("a new server");
         }
@@ -203,7 +203,7 @@ fn invalid_servers_are_refused() {
 fn registration_stores_nothing_and_accepts_what_real_clients_send() {
     let mut mcp = Mcp::new();
     for (registered, used) in [
-        (BACK, BACK),
+        (REDIRECT_URI, REDIRECT_URI),
         ("http://127.0.0.1:33418/", "http://127.0.0.1:50000/"),
         ("http://localhost/callback", "http://localhost:50000/callback"),
         ("cursor://anysphere.cursor-retrieval/oauth/callback", "cursor://anysphere.cursor-retrieval/oauth/callback"),
@@ -224,7 +224,7 @@ fn registration_stores_nothing_and_accepts_what_real_clients_send() {
         json!(["http://agent.example/back"]),
         json!(["javascript:alert(1)"]),
         json!(vec!["a.b:/"; MAX_MCP_REDIRECT_URIS + 1]),
-        json!([format!("{BACK}{}", "a".repeat(MAX_MCP_CLIENT_ID_BYTES * 3 / 4))]),
+        json!([format!("{REDIRECT_URI}{}", "a".repeat(MAX_MCP_CLIENT_ID_BYTES * 3 / 4))]),
     ] {
         assert_eq!(mcp.register(json!({ "redirect_uris": uris })), Err("invalid_redirect_uri"), "{uris}");
     }
@@ -233,7 +233,8 @@ fn registration_stores_nothing_and_accepts_what_real_clients_send() {
 #[test]
 fn a_client_name_loses_its_invisible_characters() {
     for hidden in ['\n', '\u{61c}', '\u{200f}', '\u{202e}', '\u{2066}', '\u{feff}'] {
-        let record = McpClient::register(&json!({ "client_name": format!("A{hidden}b"), "redirect_uris": [BACK] }));
+        let record =
+            McpClient::register(&json!({ "client_name": format!("A{hidden}b"), "redirect_uris": [REDIRECT_URI] }));
         assert_eq!(record.expect("registered")["client_name"], "Ab", "{hidden:?}");
     }
 }
@@ -246,11 +247,11 @@ fn tokens_have_only_the_scopes_of_the_server() {
         ("&scope=openid+email+offline_access", "act ask offline_access"),
         ("&scope=ask+read+groups", "ask"),
     ] {
-        let tokens = mcp.connect(DOCUMENT, BACK, more);
+        let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, more);
         assert_eq!((tokens.scope.as_deref(), &tokens.id_token), (Some(scope), &None), "{more}");
         assert!(mcp.flow.userinfo(&tokens).is_err());
     }
-    let tokens = mcp.connect(DOCUMENT, BACK, "&scope=ask");
+    let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, "&scope=ask");
     assert_eq!(mcp.refresh(DOCUMENT, &tokens, "&scope=act").err(), Some("invalid_scope"));
     assert_eq!(mcp.refresh(DOCUMENT, &tokens, &format!("&resource={ISSUER}")).err(), Some("invalid_target"));
     assert_eq!(mcp.refresh("https://other.example/c", &tokens, "").err(), Some("invalid_grant"));
@@ -262,7 +263,7 @@ fn tokens_have_only_the_scopes_of_the_server() {
         (format!("&resource={TOOLS}&resource=https://files.example"), "invalid_target"),
         (format!("&resource={TOOLS}&scope=read"), "invalid_scope"),
     ] {
-        assert_eq!(mcp.code(&query(DOCUMENT, BACK, &more)), Err(error.into()), "{more}");
+        assert_eq!(mcp.code(&query(DOCUMENT, REDIRECT_URI, &more)), Err(error.into()), "{more}");
     }
 }
 
@@ -271,12 +272,12 @@ fn the_query_of_a_requested_resource_is_ignored() {
     let mut mcp = Mcp::new();
     for suffix in ["%3Fmode%3Da", "/%3F"] {
         let resource = format!("&resource={TOOLS}{suffix}");
-        let tokens = mcp.connect(DOCUMENT, BACK, &resource);
+        let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, &resource);
         let tokens = mcp.refresh(DOCUMENT, &tokens, &resource).expect("refreshed");
         assert_eq!(claims(&tokens.access_token)["aud"], TOOLS);
     }
     for resource in [format!("{TOOLS}%3Fa%23b"), format!("{TOOLS}/b%3Fa"), "https://tools.example/%3F/mcp".into()] {
-        let request = query(DOCUMENT, BACK, &format!("&resource={resource}"));
+        let request = query(DOCUMENT, REDIRECT_URI, &format!("&resource={resource}"));
         assert_eq!(mcp.code(&request), Err("invalid_target".into()), "{resource}");
     }
 }
@@ -284,13 +285,16 @@ fn the_query_of_a_requested_resource_is_ignored() {
 #[test]
 fn a_document_is_validated_and_fetched_only_for_a_signed_in_user() {
     let mut mcp = Mcp::new();
-    assert!(matches!(mcp.ask(Authorize::new(&query(DOCUMENT, BACK, ""), None)), Authorization::SignIn { .. }));
+    assert!(matches!(
+        mcp.ask(Authorize::new(&query(DOCUMENT, REDIRECT_URI, ""), None)),
+        Authorization::SignIn { .. }
+    ));
     for url in ["https://agent.example/", "https://u@agent.example/c", "https://agent.example/a/../c"] {
-        assert!(mcp.code(&query(url, BACK, "")).is_err(), "{url}");
+        assert!(mcp.code(&query(url, REDIRECT_URI, "")).is_err(), "{url}");
     }
     assert_eq!(mcp.fetches, 0);
-    let (code, fetches) = (mcp.code(&query(DOCUMENT, BACK, "")).expect("a code"), mcp.fetches);
-    let tokens = mcp.redeem(DOCUMENT, BACK, &code).expect("tokens");
+    let (code, fetches) = (mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).expect("a code"), mcp.fetches);
+    let tokens = mcp.redeem(DOCUMENT, REDIRECT_URI, &code).expect("tokens");
     assert_ne!(mcp.refresh(DOCUMENT, &tokens, "").expect("refreshed").refresh_token, tokens.refresh_token);
     assert_eq!(mcp.fetches, fetches);
     let valid = mcp.document.clone();
@@ -304,7 +308,7 @@ fn a_document_is_validated_and_fetched_only_for_a_signed_in_user() {
     ] {
         mcp.document = valid.clone();
         mcp.document[field] = value;
-        assert!(matches!(mcp.visit(&query(DOCUMENT, BACK, "")), Authorization::Broken { .. }), "{field}");
+        assert!(matches!(mcp.visit(&query(DOCUMENT, REDIRECT_URI, "")), Authorization::Broken { .. }), "{field}");
     }
 }
 
@@ -313,19 +317,19 @@ fn a_document_with_keys_requires_a_client_assertion() {
     let (mut mcp, key) = (Mcp::new(), ForeignSigner::new(40));
     mcp.document["token_endpoint_auth_method"] = "private_key_jwt".into();
     mcp.document["jwks_uri"] = "https://agent.example/keys".into();
-    let code = mcp.code(&query(DOCUMENT, BACK, "")).expect("a code");
-    assert_eq!(mcp.redeem(DOCUMENT, BACK, &code).err(), Some("invalid_client"));
+    let code = mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).expect("a code");
+    assert_eq!(mcp.redeem(DOCUMENT, REDIRECT_URI, &code).err(), Some("invalid_client"));
     mcp.document = serde_json::from_str(&key.jwks()).expect("JSON");
     let assertion = key.assertion(&mcp.flow.world, DOCUMENT, json!({}));
     let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
     let code = format!("{code}&client_assertion_type={kind}&client_assertion={assertion}");
-    assert!(mcp.redeem(DOCUMENT, BACK, &code).is_ok());
+    assert!(mcp.redeem(DOCUMENT, REDIRECT_URI, &code).is_ok());
 }
 
 #[test]
 fn only_the_user_can_send_the_browser_to_an_unverified_site() {
     let mut mcp = Mcp::new();
-    let request = query(DOCUMENT, BACK, "");
+    let request = query(DOCUMENT, REDIRECT_URI, "");
     for query in [format!("{request}&prompt=none"), format!("{request}&max_age=x"), Authorize::refusal(&request)] {
         assert!(matches!(mcp.visit(&query), Authorization::Broken { .. }), "{query}");
     }
@@ -345,8 +349,10 @@ fn only_the_user_can_send_the_browser_to_an_unverified_site() {
 #[test]
 fn the_sign_in_page_offers_a_way_back_only_where_it_works() {
     let (mut mcp, local) = (Mcp::new(), "http://localhost/cb");
-    let id = mcp.register(json!({ "redirect_uris": [BACK, local] })).expect("registered");
-    for (client, back) in [(DOCUMENT, BACK), (DOCUMENT, local), (&id, BACK), (&id, local), ("web", APP)] {
+    let id = mcp.register(json!({ "redirect_uris": [REDIRECT_URI, local] })).expect("registered");
+    for (client, back) in
+        [(DOCUMENT, REDIRECT_URI), (DOCUMENT, local), (&id, REDIRECT_URI), (&id, local), ("web", APP)]
+    {
         let request = query(client, back, "");
         let Authorization::SignIn { app, .. } = mcp.ask(Authorize::new(&request, None)) else { panic!("{request}") };
         let refusal = mcp.ask(Authorize::new(&Authorize::refusal(&request), None));
@@ -360,12 +366,14 @@ fn consent_covers_one_server_and_never_a_local_redirect() {
     mcp.add("files", json!({ "mcp_resource": "https://files.example", "scope": "ask act" })).expect("valid");
     let request = |back, resource, scope| query(DOCUMENT, back, &format!("&resource={resource}&scope={scope}"));
     let local = request("http://localhost:5/cb", TOOLS, "act");
-    for query in [&request(BACK, TOOLS, "ask"), &request(BACK, "https://files.example", "act"), &local, &local] {
+    for query in
+        [&request(REDIRECT_URI, TOOLS, "ask"), &request(REDIRECT_URI, "https://files.example", "act"), &local, &local]
+    {
         assert!(matches!(mcp.visit(query), Authorization::Consent(_)), "{query}");
         mcp.code(query).expect("a code");
     }
-    assert!(matches!(mcp.visit(&request(BACK, TOOLS, "ask")), Authorization::Back(_)));
-    assert!(matches!(mcp.visit(&request(BACK, TOOLS, "act")), Authorization::Consent(_)));
+    assert!(matches!(mcp.visit(&request(REDIRECT_URI, TOOLS, "ask")), Authorization::Back(_)));
+    assert!(matches!(mcp.visit(&request(REDIRECT_URI, TOOLS, "act")), Authorization::Consent(_)));
 }
 
 #[test]
@@ -380,9 +388,10 @@ fn connected_clients_are_listed_up_to_a_limit() {
     );
     mcp.flow.world.now.0 += 2000;
     for number in 0..MAX_MCP_CLIENTS_PER_USER {
-        let id =
-            mcp.register(json!({ "client_name": number.to_string(), "redirect_uris": [BACK] })).expect("registered");
-        mcp.code(&query(&id, BACK, "")).expect("a code");
+        let id = mcp
+            .register(json!({ "client_name": number.to_string(), "redirect_uris": [REDIRECT_URI] }))
+            .expect("registered");
+        mcp.code(&query(&id, REDIRECT_URI, "")).expect("a code");
     }
     assert_eq!(listed(&mcp).len(), MAX_MCP_CLIENTS_PER_USER);
     assert!(listed(&mcp).iter().all(|app| app.client != mcp_client_key(DOCUMENT)));
@@ -391,7 +400,7 @@ fn connected_clients_are_listed_up_to_a_limit() {
 #[test]
 fn refresh_tokens_are_reusable_only_while_the_server_allows_it() {
     let mut mcp = Mcp::new();
-    let shared = mcp.connect(DOCUMENT, BACK, "");
+    let shared = mcp.connect(DOCUMENT, REDIRECT_URI, "");
     mcp.edit(json!({ "mcp_reuse_refresh_tokens": true }));
     for _ in 0..3 {
         assert_eq!(mcp.refresh(DOCUMENT, &shared, "").expect("tokens").refresh_token, shared.refresh_token);
@@ -413,7 +422,7 @@ fn each_restriction_applies_at_every_step() {
     let restrictions: [(&str, Restrict); 7] = [
         ("rule", |mcp| mcp.edit(json!({ "for": [] }))),
         ("blocked host", |mcp| mcp.edit(json!({ "mcp_blocked_clients": ["*.Example"] }))),
-        ("allowed clients", |mcp| mcp.edit(json!({ "mcp_clients": ["dynamic", BACK] }))),
+        ("allowed clients", |mcp| mcp.edit(json!({ "mcp_clients": ["dynamic", REDIRECT_URI] }))),
         ("new URL", |mcp| mcp.edit(json!({ "mcp_resource": "https://moved.example" }))),
         ("deletion", |mcp| mcp.ask(DeleteClient { id: "tools".into() }).expect("deleted")),
         ("older build", |mcp| {
@@ -427,14 +436,14 @@ fn each_restriction_applies_at_every_step() {
         }),
     ];
     for ((name, restrict), reuses) in restrictions.into_iter().flat_map(|one| [(one, false), (one, true)]) {
-        let (mut mcp, request) = (Mcp::new(), query(DOCUMENT, BACK, &format!("&resource={TOOLS}")));
+        let (mut mcp, request) = (Mcp::new(), query(DOCUMENT, REDIRECT_URI, &format!("&resource={TOOLS}")));
         mcp.add("files", json!({ "mcp_resource": "https://files.example" })).expect("valid");
-        let tokens = mcp.connect(DOCUMENT, BACK, &format!("&resource={TOOLS}"));
+        let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, &format!("&resource={TOOLS}"));
         let code = mcp.code(&request).expect("a code");
         mcp.edit(json!({ "mcp_reuse_refresh_tokens": reuses }));
         assert!(mcp.is_active("tools", &tokens), "{name}");
         restrict(&mut mcp);
-        assert!(mcp.code(&request).is_err() && mcp.redeem(DOCUMENT, BACK, &code).is_err(), "{name}");
+        assert!(mcp.code(&request).is_err() && mcp.redeem(DOCUMENT, REDIRECT_URI, &code).is_err(), "{name}");
         assert!(mcp.refresh(DOCUMENT, &tokens, "").is_err() && !mcp.is_active("tools", &tokens), "{name}");
     }
 }
@@ -443,9 +452,9 @@ fn each_restriction_applies_at_every_step() {
 fn an_allowed_host_admits_no_private_use_scheme_that_imitates_it() {
     let mut mcp = Mcp::new();
     mcp.edit(json!({ "mcp_clients": ["agent.example"] }));
-    assert!(mcp.code(&query(DOCUMENT, BACK, "")).is_ok());
+    assert!(mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).is_ok());
     for (back, is_allowed) in
-        [(BACK, true), ("evil://agent.example/back", false), ("https://notagent.example/", false)]
+        [(REDIRECT_URI, true), ("evil://agent.example/back", false), ("https://notagent.example/", false)]
     {
         let id = mcp.register(json!({ "redirect_uris": [back] })).expect("registered");
         assert_eq!(mcp.code(&query(&id, back, "")).is_ok(), is_allowed, "{back}");
@@ -467,7 +476,7 @@ fn a_node_that_lacks_an_app_does_not_treat_it_as_a_public_mcp_client() {
 fn stored_clients_pass_the_rule_of_the_server() {
     let mut mcp = Mcp::new();
     Arc::make_mut(&mut mcp.flow.world.view.config).registration = Registration::Open;
-    let id = mcp.register(json!({ "redirect_uris": [BACK] })).expect("registered");
+    let id = mcp.register(json!({ "redirect_uris": [REDIRECT_URI] })).expect("registered");
     let without_pkce = format!("client_id={id}&response_type=code&resource={TOOLS}");
     assert_eq!(mcp.code(&without_pkce), Err("invalid_request".into()));
     let own = Client {
@@ -478,7 +487,7 @@ fn stored_clients_pass_the_rule_of_the_server() {
     let configured =
         Client { audience: vec![TOOLS.into()], redirect_uris: vec![APP.into()], is_self_registered: None, ..own };
     mcp.flow.world.put("configured", &configured);
-    let clients = [(id.as_str(), BACK), ("configured", APP)];
+    let clients = [(id.as_str(), REDIRECT_URI), ("configured", APP)];
     let resource = format!("&resource={TOOLS}");
     let tokens = clients.map(|(client, back)| mcp.connect(client, back, &resource));
     assert!(tokens.iter().all(|tokens| mcp.is_active("tools", tokens)));

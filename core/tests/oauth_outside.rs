@@ -1,4 +1,4 @@
-//! Tokens of outside issuers: a program trades one for our tokens, and resource servers introspect them.
+//! Tests tokens from trusted external issuers: the JWT bearer grant, and introspection.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};
@@ -6,7 +6,7 @@ use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
-const THEM: &str = "https://builds.example";
+const EXTERNAL_ISSUER: &str = "https://builds.example";
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
 fn world(key: &ForeignSigner) -> World {
@@ -14,14 +14,20 @@ fn world(key: &ForeignSigner) -> World {
     let grants = [GRANT.to_owned()].into();
     world.register("deploy", Client { grants, ..client(ClientAuthMethod::None, &["read"]) });
     let subjects = [("repo:shop:*".to_owned(), "deploy".to_owned())].into();
-    let issuer = TrustedIssuer { issuer: THEM.into(), jwks: Some(key.jwks()), subjects, ..TrustedIssuer::default() };
+    let issuer = TrustedIssuer {
+        issuer: EXTERNAL_ISSUER.into(),
+        jwks: Some(key.jwks()),
+        subjects,
+        ..TrustedIssuer::default()
+    };
     world.put("builds", &issuer);
     world
 }
 
 fn token(world: &World, key: &ForeignSigner, other: Json) -> String {
     let now = world.now.seconds();
-    let mut claims = json!({ "iss": THEM, "sub": "repo:shop:main", "aud": ISSUER, "iat": now, "exp": now + 300 });
+    let mut claims =
+        json!({ "iss": EXTERNAL_ISSUER, "sub": "repo:shop:main", "aud": ISSUER, "iat": now, "exp": now + 300 });
     claims.as_object_mut().expect("an object").extend(other.as_object().expect("an object").clone());
     key.sign(&json!({ "alg": "ES256" }), &claims)
 }
@@ -35,7 +41,7 @@ fn get(world: &World, assertion: &str) -> Result<Json, &'static str> {
 }
 
 #[test]
-fn a_program_that_another_system_vouches_for_gets_a_token() {
+fn assertion_from_trusted_issuer_yields_a_token() {
     let (key, thief) = (ForeignSigner::new(50), ForeignSigner::new(51));
     let world = world(&key);
     let claims = get(&world, &token(&world, &key, json!({}))).expect("it is vouched for");
@@ -62,24 +68,28 @@ fn unavailable_keys_are_named_as_the_cause() {
     let key = ForeignSigner::new(50);
     let mut world = world(&key);
     let issuer = world.view.get::<TrustedIssuer>("builds").expect("the issuer").clone();
-    world.put("builds", &TrustedIssuer { jwks: None, jwks_uri: Some(THEM.into()), ..issuer });
+    world.put("builds", &TrustedIssuer { jwks: None, jwks_uri: Some(EXTERNAL_ISSUER.into()), ..issuer });
     let form = format!("client_id=deploy&grant_type={GRANT}&assertion={}", token(&world, &key, json!({})));
     for (keys, is_outage) in [(None, true), (Some("<html>"), true), (Some(r#"{"keys":[]}"#), false)] {
-        let error = world.refusal_with_keys(&form, THEM, keys);
+        let error = world.refusal_with_keys(&form, EXTERNAL_ISSUER, keys);
         assert_eq!((error.error, error.description.contains("jwks_uri")), ("invalid_grant", is_outage), "{keys:?}");
     }
 }
 
 #[test]
-fn a_rule_for_everybody_is_no_rule() {
+fn rule_matching_every_subject_is_rejected() {
     let subjects = [("*".to_owned(), "deploy".to_owned())].into();
-    let issuer =
-        TrustedIssuer { issuer: THEM.into(), jwks_uri: Some(THEM.into()), subjects, ..TrustedIssuer::default() };
+    let issuer = TrustedIssuer {
+        issuer: EXTERNAL_ISSUER.into(),
+        jwks_uri: Some(EXTERNAL_ISSUER.into()),
+        subjects,
+        ..TrustedIssuer::default()
+    };
     assert!(symbolon_core::state::Value::of(&issuer).is_err());
 }
 
 #[test]
-fn a_resource_server_asks_about_tokens_of_another_cluster() {
+fn tokens_of_another_cluster_can_be_introspected() {
     let key = ForeignSigner::new(50);
     let mut world = world(&key);
     let theirs = token(&world, &key, json!({ "scope": "read" }));
@@ -87,7 +97,10 @@ fn a_resource_server_asks_about_tokens_of_another_cluster() {
     let issuer = world.view.get::<TrustedIssuer>("builds").expect("it is there").clone();
     world.put("builds", &TrustedIssuer { introspected: true, ..issuer });
     let told = world.introspected(&theirs);
-    assert_eq!((&told["active"], &told["iss"], &told["scope"]), (&json!(true), &json!(THEM), &json!("read")));
+    assert_eq!(
+        (&told["active"], &told["iss"], &told["scope"]),
+        (&json!(true), &json!(EXTERNAL_ISSUER), &json!("read"))
+    );
     let stranger = world.introspect(Some(&basic("app", SECRET)), &format!("token={theirs}"));
     assert!(
         matches!(stranger, Verdict::Done(answer) if serde_json::to_value(&answer).expect("JSON")["active"] == false)

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use symbolon_core::ask::{Change, Context, Known, Outcome};
 use symbolon_core::login::{Session, session};
 use symbolon_core::oauth::{
-    BearerError, ClaimWish, Form, IssueForLogin, Issued, OAuthError, Presentation, RenewLogin, Revoke, TokenReply,
-    UserInfo, UserInfoReply, pkeys,
+    BearerError, ClaimRequest, ClientRequest, Form, GrantedTokens, IssueForLogin, OAuthError, RenewLogin, Revoke,
+    TokenReply, UserInfo, UserInfoReply, pkeys,
 };
+use symbolon_core::request::{Change, Context, Outcome, WorkResults};
 use symbolon_core::state::{ClientAuthMethod, Profile, Sub, status};
 use symbolon_core::time::Wall;
 
@@ -17,7 +17,7 @@ use crate::oauth_fixture::*;
 const EVA: Sub = Sub([7; 16]);
 
 /// A node where eva gets tokens of the client `direct`.
-struct Direct {
+struct Fixture {
     world: World,
     session: Session,
 }
@@ -29,29 +29,29 @@ fn claims_of(pairs: &[(&str, &[&str])]) -> Option<BTreeMap<String, Vec<String>>>
     Some(pairs.iter().map(claim).collect())
 }
 
-fn wish(required: &[&[(&str, &str)]], filter: &[&str]) -> ClaimWish {
+fn claim_request(required: &[&[(&str, &str)]], filter: &[&str]) -> ClaimRequest {
     let all = |all: &&[(&str, &str)]| all.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
-    ClaimWish {
+    ClaimRequest {
         required: required.iter().map(all).collect(),
         filter: filter.iter().map(|name| (*name).into()).collect(),
     }
 }
 
-impl Direct {
-    fn new() -> Direct {
+impl Fixture {
+    fn new() -> Fixture {
         let mut world = World::new();
         world.register("direct", client(ClientAuthMethod::None, &["read", "openid"]));
         Arc::make_mut(&mut world.view.config).tokens.password_login = "direct".into();
         let claims = claims_of(&[("role", &["reader", "writer"]), ("ship", &["acc"]), ("sub", &["root"])]);
         world.put("eva", &Profile { claims, ..Profile::default() });
         world.put("eva", &EVA);
-        let known = Known::default();
+        let known = WorkResults::default();
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-        let (_, session) = session::seal(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
-        Direct { world, session }
+        let (_, session) = session::issue(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
+        Fixture { world, session }
     }
 
-    fn log_in(&mut self, wish: ClaimWish) -> Result<TokenReply, &'static str> {
+    fn log_in(&mut self, wish: ClaimRequest) -> Result<TokenReply, &'static str> {
         let outcome = self.world.decide(&IssueForLogin { session: self.session.clone(), wish });
         self.take(outcome)
     }
@@ -63,20 +63,20 @@ impl Direct {
     }
 
     /// Applies the changes that come with an answer.
-    fn take(&mut self, outcome: Outcome<Result<Issued, OAuthError>>) -> Result<TokenReply, &'static str> {
+    fn take(&mut self, outcome: Outcome<Result<GrantedTokens, OAuthError>>) -> Result<TokenReply, &'static str> {
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
-        self.carry_out(changes);
-        answer.map(Issued::sign).map_err(|error| error.error)
+        self.apply(changes);
+        answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
-    fn carry_out(&mut self, changes: Vec<Change>) {
+    fn apply(&mut self, changes: Vec<Change>) {
         for change in changes {
             let Change::Enter { entry, value, expiry, .. } = change else { panic!("{change:?}") };
             self.world.view.entries.insert(expiry, entry, value);
         }
     }
 
-    fn is_good(&self, tokens: &TokenReply) -> bool {
+    fn is_valid(&self, tokens: &TokenReply) -> bool {
         match self.world.decide(&UserInfo::new(tokens.access_token.clone())) {
             Outcome::Done { answer: Ok(UserInfoReply::Plain(told)), .. } => told["sub"] == EVA.to_string(),
             Outcome::Done { answer: Err(BearerError::InvalidToken), .. } => false,
@@ -86,63 +86,63 @@ impl Direct {
 }
 
 #[test]
-fn a_token_says_what_the_user_may_and_the_caller_wants() {
-    let mut direct = Direct::new();
-    let all = direct.log_in(ClaimWish::default()).expect("she may");
+fn token_contains_the_users_requested_claims() {
+    let mut direct = Fixture::new();
+    let all = direct.log_in(ClaimRequest::default()).expect("she may");
     let told = claims(&all.access_token);
     assert_eq!((&told["role"], &told["ship"]), (&"reader,writer".into(), &"acc".into()));
     assert_eq!((&told["sub"], &told["client_id"]), (&EVA.to_string().into(), &"direct".into()), "no claim is forged");
-    assert!(direct.is_good(&all) && all.id_token.is_none());
+    assert!(direct.is_valid(&all) && all.id_token.is_none());
 
-    let some = direct.log_in(wish(&[], &["ship"])).expect("she may");
+    let some = direct.log_in(claim_request(&[], &["ship"])).expect("she may");
     assert!(claims(&some.access_token)["role"].is_null() && claims(&some.access_token)["ship"] == "acc");
     let next = direct.renew(&some).expect("it is good");
     assert!(claims(&next.access_token)["role"].is_null(), "the next token is like the first");
 
     for (required, may) in [
-        (wish(&[&[("role", "writer")]], &[]), true),
-        (wish(&[&[("role", "")]], &[]), true),
-        (wish(&[&[("role", "writer"), ("ship", "none")]], &[]), false),
-        (wish(&[&[("role", "owner")], &[("ship", "acc")]], &[]), true),
-        (wish(&[&[("rank", "")]], &[]), false),
+        (claim_request(&[&[("role", "writer")]], &[]), true),
+        (claim_request(&[&[("role", "")]], &[]), true),
+        (claim_request(&[&[("role", "writer"), ("ship", "none")]], &[]), false),
+        (claim_request(&[&[("role", "owner")], &[("ship", "acc")]], &[]), true),
+        (claim_request(&[&[("rank", "")]], &[]), false),
     ] {
         assert_eq!(direct.log_in(required.clone()).is_ok(), may, "{required:?}");
     }
-    let writer = direct.log_in(wish(&[&[("role", "writer")]], &[])).expect("she may");
+    let writer = direct.log_in(claim_request(&[&[("role", "writer")]], &[])).expect("she may");
     direct.world.put("eva", &Profile { claims: claims_of(&[("role", &["reader"])]), ..Profile::default() });
     assert_eq!(direct.renew(&writer), Err("invalid_grant"), "she may not any more");
 
     let [x, y, z] = ["x", "y", "z"].map(|letter| letter.repeat(1000));
     direct.world.put("eva", &Profile { claims: claims_of(&[("long", &[&x, &y, &z])]), ..Profile::default() });
-    assert_eq!(direct.log_in(ClaimWish::default()), Err("invalid_request"));
-    assert!(direct.log_in(wish(&[], &["role"])).is_ok());
-    assert_eq!(direct.log_in(wish(&[], &[&"x".repeat(9000)])), Err("invalid_request"));
+    assert_eq!(direct.log_in(ClaimRequest::default()), Err("invalid_request"));
+    assert!(direct.log_in(claim_request(&[], &["role"])).is_ok());
+    assert_eq!(direct.log_in(claim_request(&[], &[&"x".repeat(9000)])), Err("invalid_request"));
 }
 
 #[test]
-fn a_renewal_has_one_holder() {
-    let mut direct = Direct::new();
-    let first = direct.log_in(ClaimWish::default()).expect("she may");
+fn refresh_token_reuse_is_detected() {
+    let mut direct = Fixture::new();
+    let first = direct.log_in(ClaimRequest::default()).expect("she may");
     let lost = direct.renew(&first).expect("it is good");
     let second = direct.renew(&first).expect("the answer was lost");
     let third = direct.renew(&second).expect("it is good");
-    assert!(direct.is_good(&first) && direct.is_good(&third));
+    assert!(direct.is_valid(&first) && direct.is_valid(&third));
     assert_eq!(direct.renew(&lost), Err("invalid_grant"), "two used different successors");
-    assert!(!direct.is_good(&first) && !direct.is_good(&third), "the log-in is over for both");
+    assert!(!direct.is_valid(&first) && !direct.is_valid(&third), "the log-in is over for both");
     assert_eq!(direct.renew(&third), Err("invalid_grant"));
 
-    let first = direct.log_in(ClaimWish::default()).expect("she may log in again");
+    let first = direct.log_in(ClaimRequest::default()).expect("she may log in again");
     let second = direct.renew(&first).expect("it is good");
     direct.renew(&second).expect("it is good");
     assert_eq!(direct.renew(&first), Err("invalid_grant"), "its successor was used, so its answer was not lost");
-    assert!(!direct.is_good(&second));
+    assert!(!direct.is_valid(&second));
 }
 
 #[test]
-fn two_holders_on_two_sides_are_found_when_the_sides_meet() {
-    let mut here = Direct::new();
-    let first = here.log_in(ClaimWish::default()).expect("she may");
-    let mut there = Direct { world: World::with(soft_crypto(9)), session: here.session.clone() };
+fn refresh_token_reuse_across_a_partition_is_detected_on_merge() {
+    let mut here = Fixture::new();
+    let first = here.log_in(ClaimRequest::default()).expect("she may");
+    let mut there = Fixture { world: World::with(soft_crypto(9)), session: here.session.clone() };
     there.world.view = here.world.view.clone();
     let mut mine = here.renew(&first).expect("it is good");
     let mut thiefs = there.renew(&first).expect("it is good there too");
@@ -152,16 +152,16 @@ fn two_holders_on_two_sides_are_found_when_the_sides_meet() {
     for (expiry, entry, value) in there.world.view.entries.iter() {
         here.world.view.entries.insert(expiry, *entry, value.clone());
     }
-    assert!(here.is_good(&mine));
+    assert!(here.is_valid(&mine));
     assert_eq!(here.renew(&mine), Err("invalid_grant"));
-    assert!(!here.is_good(&mine) && !here.is_good(&thiefs));
+    assert!(!here.is_valid(&mine) && !here.is_valid(&thiefs));
 }
 
 #[test]
 fn what_ends_a_session_ends_the_tokens() {
     let refused = |change: &dyn Fn(&mut World)| {
-        let mut direct = Direct::new();
-        let tokens = direct.log_in(ClaimWish::default()).expect("she may");
+        let mut direct = Fixture::new();
+        let tokens = direct.log_in(ClaimRequest::default()).expect("she may");
         change(&mut direct.world);
         direct.renew(&tokens).expect_err("it is over")
     };
@@ -175,18 +175,18 @@ fn what_ends_a_session_ends_the_tokens() {
     assert_eq!(refused(&config("")), "unauthorized_client");
     assert_eq!(refused(&config("spa")), "invalid_grant", "it belongs to another client");
 
-    let mut direct = Direct::new();
-    let tokens = direct.log_in(ClaimWish::default()).expect("she may");
+    let mut direct = Fixture::new();
+    let tokens = direct.log_in(ClaimRequest::default()).expect("she may");
     let form = |client: &str| format!("client_id={client}&token={}", tokens.refresh_token.as_deref().expect("one"));
     let revoke =
-        |client: &str| Revoke::new(Presentation::new(None, Form::parse(form(client).as_bytes()).expect("a form")));
+        |client: &str| Revoke::new(ClientRequest::new(None, Form::parse(form(client).as_bytes()).expect("a form")));
     let Outcome::Done { answer: Err(_), changes } = direct.world.decide(&revoke("spa")) else {
         panic!("not its own")
     };
     assert!(changes.is_empty());
     let Outcome::Done { answer: Ok(()), changes } = direct.world.decide(&revoke("direct")) else { panic!("its own") };
-    direct.carry_out(changes);
-    assert!(!direct.is_good(&tokens) && direct.renew(&tokens).is_err());
+    direct.apply(changes);
+    assert!(!direct.is_valid(&tokens) && direct.renew(&tokens).is_err());
     for garbage in ["", "x", &tokens.access_token] {
         let Outcome::Done { answer, .. } = direct.world.decide(&RenewLogin { renewal: garbage.to_owned() }) else {
             panic!("nobody has to be asked")
@@ -196,7 +196,7 @@ fn what_ends_a_session_ends_the_tokens() {
 }
 
 #[test]
-fn the_key_set_says_when_it_is_old() {
+fn key_set_has_an_expiry_and_can_list_only_own_keys() {
     let mut world = World::new();
     let set = pkeys(&world.view, world.now, true);
     assert_eq!((set["exp"].as_str(), set["keys"].as_array().map(Vec::len)), (Some("2027-01-15T08:01:00Z"), Some(1)));
@@ -207,8 +207,8 @@ fn the_key_set_says_when_it_is_old() {
 
 #[test]
 fn app_of_another_protocol_gets_no_tokens_for_a_password() {
-    let mut direct = Direct::new();
+    let mut direct = Fixture::new();
     let ldap = symbolon_core::state::Client { ldap: Some(true), ..client(ClientAuthMethod::SecretBasic, &[]) };
     direct.world.register("direct", ldap);
-    assert_eq!(direct.log_in(ClaimWish::default()).err(), Some("unauthorized_client"));
+    assert_eq!(direct.log_in(ClaimRequest::default()).err(), Some("unauthorized_client"));
 }

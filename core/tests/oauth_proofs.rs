@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value as Json, json};
 use sha2::Sha256;
-use symbolon_core::ask::{Outcome, Work};
+use symbolon_core::request::{Outcome, Work};
 use symbolon_core::state::{Client, ClientAuthMethod, SharedSecrets};
 use symbolon_core::time::Wall;
 
@@ -28,7 +28,7 @@ fn token_by(world: &World, assertion: &str) -> Result<(), &'static str> {
 }
 
 #[test]
-fn an_assertion_proves_its_client_once() {
+fn client_assertion_is_single_use() {
     let (mut world, key, thief) = (World::new(), ForeignSigner::new(40), ForeignSigner::new(41));
     world.register("signer", signer_client(&key));
     let good = key.assertion(&world, "signer", json!({}));
@@ -75,7 +75,7 @@ fn an_assertion_proves_its_client_once() {
 }
 
 #[test]
-fn high_security_takes_one_name_and_no_weak_algorithm() {
+fn fapi2_assertion_requires_issuer_audience_and_a_dpop_proof() {
     let (mut world, key) = (World::new(), ForeignSigner::new(40));
     world.register("signer", Client { fapi2: Some(true), ..signer_client(&key) });
     for wrong in [json!({ "aud": [ISSUER] }), json!({ "aud": format!("{ISSUER}/token") })] {
@@ -86,7 +86,7 @@ fn high_security_takes_one_name_and_no_weak_algorithm() {
 }
 
 #[test]
-fn keys_at_an_address_are_fetched() {
+fn keys_are_fetched_from_jwks_uri() {
     let (mut world, key) = (World::new(), ForeignSigner::new(40));
     let address = "https://app.example/keys".to_owned();
     let published = Client { jwks: None, jwks_uri: Some(address.clone()), ..signer_client(&key) };
@@ -99,7 +99,7 @@ fn keys_at_an_address_are_fetched() {
         let error = world.refusal_with_keys(&form, &address, keys);
         assert_eq!((error.error, error.description.contains("jwks_uri")), ("invalid_client", is_outage), "{keys:?}");
     }
-    use symbolon_core::ask::UrlSource::{Administrator, SelfRegistered};
+    use symbolon_core::request::UrlSource::{Administrator, SelfRegistered};
     for (is_self_registered, expected) in [(None, Administrator), (Some(true), SelfRegistered)] {
         let known = world.view.get::<Client>("signer").expect("it is registered").clone();
         world.put("signer", &Client { is_self_registered, ..known });
@@ -118,7 +118,7 @@ fn redeem(
 }
 
 #[test]
-fn a_bound_token_is_good_only_with_its_key() {
+fn bound_token_is_valid_only_with_its_key() {
     let (mut flow, key, thief) = (Flow::new(), ForeignSigner::new(40), ForeignSigner::new(41));
     let at_token = ("POST", "/token");
     let code = flow.code();
@@ -205,17 +205,17 @@ fn a_code_can_be_bound_before_it_exists() {
     };
     let jkt = flow.world.introspected(&tokens.access_token)["cnf"]["jkt"].as_str().expect("a thumbprint").to_owned();
     let query = flow.query(&format!("&dpop_jkt={jkt}"));
-    let code = flow.back(&query, true)[0].1.clone();
+    let code = flow.redirect_params(&query, true)[0].1.clone();
     let stolen = thief.proof(&flow.world, ("POST", "/token"), None, json!({}));
     assert_eq!(redeem(&mut flow, &code, Some(stolen)).map(drop), Err("invalid_grant"));
     assert_eq!(redeem(&mut flow, &code, None).map(drop), Err("invalid_grant"));
     let own = key.proof(&flow.world, ("POST", "/token"), None, json!({}));
     assert!(redeem(&mut flow, &code, Some(own)).is_ok(), "nobody spent it");
-    assert_eq!(flow.back(&flow.query("&dpop_jkt=short"), true)[0].1, "invalid_request");
+    assert_eq!(flow.redirect_params(&flow.query("&dpop_jkt=short"), true)[0].1, "invalid_request");
 }
 
 #[test]
-fn of_a_signed_request_only_what_was_signed_counts() {
+fn signed_request_ignores_unsigned_parameters() {
     let (mut flow, key) = (Flow::new(), ForeignSigner::new(40));
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     flow.world.register("web", Client { jwks: Some(key.jwks()), ..web });
@@ -230,9 +230,10 @@ fn of_a_signed_request_only_what_was_signed_counts() {
         |request: &str| format!("client_id=web&redirect_uri=https%3A%2F%2Fevil.example&state=x&request={request}");
     let header = json!({ "alg": "ES256" });
     let good = sent(&key.sign(&header, &parameters(json!({ "aud": ISSUER, "iss": "web" }))));
-    let back = flow.back(&good, true);
+    let back = flow.redirect_params(&good, true);
     assert_eq!((back[0].0.as_str(), back[1].1.as_str()), ("code", "s 1"), "the state outside counts for nothing");
-    let wrong = |request: String| flow.back(&format!("{}&request={request}", flow.query("")), true)[0].1.clone();
+    let wrong =
+        |request: String| flow.redirect_params(&format!("{}&request={request}", flow.query("")), true)[0].1.clone();
     let now = flow.world.now.seconds();
     for other in [json!({ "aud": "https://other.example" }), json!({ "iss": "phone" }), json!({ "exp": now })] {
         assert_eq!(wrong(key.sign(&header, &parameters(other))), "invalid_request_object");
@@ -242,7 +243,7 @@ fn of_a_signed_request_only_what_was_signed_counts() {
 }
 
 /// A client assertion of `app`, signed with an HMAC algorithm.
-fn made_with(secret: &str, algorithm: &str, world: &World, name: &str) -> String {
+fn hmac_assertion(secret: &str, algorithm: &str, world: &World, name: &str) -> String {
     use hmac::{Hmac, KeyInit, Mac};
     let part = |json: Json| URL_SAFE_NO_PAD.encode(json.to_string());
     let now = world.now.seconds();
@@ -253,17 +254,21 @@ fn made_with(secret: &str, algorithm: &str, world: &World, name: &str) -> String
 }
 
 #[test]
-fn a_client_can_keep_its_secret_to_itself() {
+fn client_secret_jwt_authenticates_the_client() {
     let mut world = World::new();
     world.register("app", client(ClientAuthMethod::SecretJwt, &["read"]));
-    let assertion = made_with(SECRET, "HS256", &world, "early");
+    let assertion = hmac_assertion(SECRET, "HS256", &world, "early");
     assert_eq!(token_by(&world, &assertion), Err("invalid_client"), "only a hash of the secret is known here");
     let texts = [SECRET, "a former one"].map(str::to_owned).to_vec();
     world.put("app", &SharedSecrets { texts });
-    assert_eq!(token_by(&world, &made_with(SECRET, "HS256", &world, "a")), Ok(()));
-    assert_eq!(token_by(&world, &made_with(SECRET, "HS256", &world, "a")), Err("invalid_client"), "it counts once");
+    assert_eq!(token_by(&world, &hmac_assertion(SECRET, "HS256", &world, "a")), Ok(()));
+    assert_eq!(
+        token_by(&world, &hmac_assertion(SECRET, "HS256", &world, "a")),
+        Err("invalid_client"),
+        "it counts once"
+    );
     for (secret, algorithm) in [("a former one", "HS256"), ("wrong", "HS256"), (SECRET, "HS512"), (SECRET, "none")] {
-        let assertion = made_with(secret, algorithm, &world, "b");
+        let assertion = hmac_assertion(secret, algorithm, &world, "b");
         assert_eq!(token_by(&world, &assertion), Err("invalid_client"), "{secret} {algorithm}");
     }
     let sent = world.token(Some(&basic("app", SECRET)), "grant_type=client_credentials");
@@ -273,6 +278,6 @@ fn a_client_can_keep_its_secret_to_itself() {
     let key = ForeignSigner::new(40);
     world.register("app", signer_client(&key));
     for secret in [key.jwks(), key.jwk().to_string(), SECRET.to_owned()] {
-        assert_eq!(token_by(&world, &made_with(&secret, "HS256", &world, "c")), Err("invalid_client"));
+        assert_eq!(token_by(&world, &hmac_assertion(&secret, "HS256", &world, "c")), Err("invalid_client"));
     }
 }

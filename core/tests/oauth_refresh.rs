@@ -1,4 +1,4 @@
-//! Single-use refresh tokens, and apps that keep offline access while the person is away.
+//! Tests refresh token rotation and offline access.
 
 use serde_json::json;
 use symbolon_core::oauth::TokenReply;
@@ -27,7 +27,7 @@ fn next(reply: &TokenReply) -> String {
 }
 
 #[test]
-fn an_app_without_a_secret_gets_another_one_each_time() {
+fn public_client_refresh_token_is_rotated() {
     let mut flow = Flow::new();
     let first = next(&phone(&mut flow, None));
     let second = next(&refresh(&mut flow, &first).expect("it is good"));
@@ -42,7 +42,7 @@ fn an_app_without_a_secret_gets_another_one_each_time() {
 }
 
 #[test]
-fn a_retry_comes_soon_or_never() {
+fn refresh_retry_is_accepted_only_within_grace_period() {
     let mut flow = Flow::new();
     let first = next(&phone(&mut flow, None));
     refresh(&mut flow, &first).expect("it is good");
@@ -53,7 +53,7 @@ fn a_retry_comes_soon_or_never() {
 }
 
 #[test]
-fn two_holders_on_two_sides_of_a_partition_are_both_out() {
+fn refresh_on_both_sides_of_a_partition_revokes_the_grant() {
     let mut flow = Flow::new();
     let first = next(&phone(&mut flow, None));
     let ours = next(&refresh(&mut flow, &first).expect("it is good"));
@@ -72,7 +72,7 @@ fn two_holders_on_two_sides_of_a_partition_are_both_out() {
 }
 
 #[test]
-fn a_key_keeps_a_refresh_token_from_thieves() {
+fn bound_refresh_token_requires_its_key() {
     let (mut flow, key, thief) = (Flow::new(), ForeignSigner::new(40), ForeignSigner::new(41));
     let proof = |flow: &Flow, key: &ForeignSigner| Some(key.proof(&flow.world, ("POST", "/token"), None, json!({})));
     let own = proof(&flow, &key);
@@ -86,11 +86,11 @@ fn a_key_keeps_a_refresh_token_from_thieves() {
 }
 
 #[test]
-fn an_app_can_stay_connected_while_the_person_is_away() {
+fn offline_access_outlives_the_session() {
     let mut flow = Flow::new();
     let query = |scope| flow.query("").replace("openid+email", scope);
     let (with, without) = (query("openid+offline_access"), query("openid"));
-    let codes = [with, without].map(|query| flow.back(&query, true)[0].1.clone());
+    let codes = [with, without].map(|query| flow.redirect_params(&query, true)[0].1.clone());
     let [with, without] = codes.map(|code| next(&flow.redeem(&code, "").expect("the code is good")));
     let web = basic("web", SECRET);
     let sid = flow.session().sid;
@@ -115,7 +115,7 @@ fn an_app_can_stay_connected_while_the_person_is_away() {
 fn refresh_ignores_scopes_that_were_dropped_and_never_widens_the_grant() {
     let mut flow = Flow::new();
     let query = flow.query("").replace("openid+email+read", "openid+email+write+unknown");
-    let code = flow.back(&query, true)[0].1.clone();
+    let code = flow.redirect_params(&query, true)[0].1.clone();
     let token = next(&flow.redeem(&code, "").expect("the code is valid"));
     for allows_write in [false, true] {
         let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{EditClient, Manage, ManageRegistration, Register};
-use symbolon_core::ask::{Change, Outcome, Work};
+use symbolon_core::admin::{EditClient, ManageRegistration, Register, RegistrationAction};
 use symbolon_core::config::{Config, Registration};
 use symbolon_core::oauth::Authorization;
+use symbolon_core::request::{Change, Outcome, Work};
 use symbolon_core::state::{Client, Scope};
 
 use crate::oauth_fixture::flow::Flow;
@@ -16,7 +16,7 @@ fn open(flow: &mut Flow, registration: Registration) {
     flow.world.view.config = Arc::new(Config { registration, ..config() });
 }
 
-fn carry_out(flow: &mut Flow, changes: Vec<Change>) {
+fn apply(flow: &mut Flow, changes: Vec<Change>) {
     for change in changes {
         match change {
             Change::Put(cell, value) => flow.world.put_value(cell.collection, &cell.id, value),
@@ -29,18 +29,18 @@ fn carry_out(flow: &mut Flow, changes: Vec<Change>) {
 fn register(flow: &mut Flow, document: Json, token: Option<String>) -> Result<Json, (u16, &'static str)> {
     match flow.world.decide(&Register::new(document, token)) {
         Outcome::Done { answer, changes } => {
-            carry_out(flow, changes);
+            apply(flow, changes);
             answer.map_err(|error| (error.status, error.error))
         }
         other => panic!("{other:?}"),
     }
 }
 
-fn manage(flow: &mut Flow, (id, token): (&str, &str), wish: Manage) -> Result<Json, (u16, &'static str)> {
+fn manage(flow: &mut Flow, (id, token): (&str, &str), wish: RegistrationAction) -> Result<Json, (u16, &'static str)> {
     let question = ManageRegistration { id: id.to_owned(), token: token.to_owned().into(), wish };
     let answer = match flow.world.decide(&question) {
         Outcome::Done { answer, changes } => {
-            carry_out(flow, changes);
+            apply(flow, changes);
             answer
         }
         Outcome::Missing(_, answer) => answer,
@@ -49,13 +49,13 @@ fn manage(flow: &mut Flow, (id, token): (&str, &str), wish: Manage) -> Result<Js
     answer.map_err(|error| (error.status, error.error))
 }
 
-const BACK: &str = "https://new.example/back";
+const REDIRECT_URI: &str = "https://new.example/back";
 
 #[test]
-fn an_app_registers_itself_and_people_are_asked_about_it() {
+fn self_registered_app_requires_consent() {
     let mut flow = Flow::new();
     let document = json!({
-        "client_name": "New", "redirect_uris": [BACK], "grant_types": ["client_credentials", "implicit"],
+        "client_name": "New", "redirect_uris": [REDIRECT_URI], "grant_types": ["client_credentials", "implicit"],
         "scope": "read", "id_token_signed_response_alg": "none", "introspects_all": true, "audience": ["https://api.example"],
         "initiate_login_uri": "https://new.example/login", "unheard_of": [1],
     });
@@ -81,7 +81,7 @@ fn an_app_registers_itself_and_people_are_asked_about_it() {
 fn a_token_with_the_scope_opens_registration() {
     let mut flow = Flow::new();
     open(&mut flow, Registration::Token);
-    let document = json!({ "redirect_uris": [BACK] });
+    let document = json!({ "redirect_uris": [REDIRECT_URI] });
     assert_eq!(register(&mut flow, document.clone(), None), Err((401, "invalid_token")));
     let plain = flow.world.issued("").access_token;
     assert_eq!(register(&mut flow, document.clone(), Some(plain)), Err((401, "invalid_token")));
@@ -93,7 +93,7 @@ fn a_token_with_the_scope_opens_registration() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_client_metadata_is_rejected() {
     let mut flow = Flow::new();
     open(&mut flow, Registration::Open);
     for (document, error) in [
@@ -101,23 +101,26 @@ fn what_cannot_be_is_refused() {
         (json!({}), "invalid_redirect_uri"),
         (json!({ "redirect_uris": ["https://new.example/#x"] }), "invalid_redirect_uri"),
         (json!({ "redirect_uris": ["javascript:alert(1)"] }), "invalid_redirect_uri"),
-        (json!({ "redirect_uris": [BACK], "jwks": {}, "jwks_uri": BACK }), "invalid_client_metadata"),
-        (json!({ "redirect_uris": [BACK], "initiate_login_uri": "http://new.example" }), "invalid_client_metadata"),
+        (json!({ "redirect_uris": [REDIRECT_URI], "jwks": {}, "jwks_uri": REDIRECT_URI }), "invalid_client_metadata"),
         (
-            json!({ "redirect_uris": [BACK], "backchannel_logout_uri": "http://nextcloud/" }),
+            json!({ "redirect_uris": [REDIRECT_URI], "initiate_login_uri": "http://new.example" }),
             "invalid_client_metadata",
         ),
-        (json!({ "redirect_uris": [BACK], "contacts": "one" }), "invalid_client_metadata"),
         (
-            json!({ "redirect_uris": [BACK, "https://other.example/"], "subject_type": "pairwise" }),
+            json!({ "redirect_uris": [REDIRECT_URI], "backchannel_logout_uri": "http://nextcloud/" }),
+            "invalid_client_metadata",
+        ),
+        (json!({ "redirect_uris": [REDIRECT_URI], "contacts": "one" }), "invalid_client_metadata"),
+        (
+            json!({ "redirect_uris": [REDIRECT_URI, "https://other.example/"], "subject_type": "pairwise" }),
             "invalid_client_metadata",
         ),
     ] {
         assert_eq!(register(&mut flow, document.clone(), None), Err((400, error)), "{document}");
     }
-    let document = json!({ "redirect_uris": [BACK], "sector_identifier_uri": "https://new.example/all" });
+    let document = json!({ "redirect_uris": [REDIRECT_URI], "sector_identifier_uri": "https://new.example/all" });
     let question = Register::new(document, None);
-    let source = symbolon_core::ask::UrlSource::SelfRegistered;
+    let source = symbolon_core::request::UrlSource::SelfRegistered;
     let outcome = flow.world.decide(&question);
     assert!(
         matches!(outcome, Outcome::Work(Work::Fetch { source: of, .. }) if of == source),
@@ -155,7 +158,7 @@ fn native_apps_register_private_use_schemes_but_no_system_schemes() {
 fn self_registered_apps_cannot_have_access_token_claims() {
     let mut flow = Flow::new();
     open(&mut flow, Registration::Open);
-    let document = json!({ "redirect_uris": [BACK], "access_token_claims": true });
+    let document = json!({ "redirect_uris": [REDIRECT_URI], "access_token_claims": true });
     let record = register(&mut flow, document, None).expect("unknown metadata is ignored");
     let id = record["client_id"].as_str().expect("an ID");
     assert_eq!(flow.world.view.get::<Client>(id).expect("it is registered").access_token_claims, None);
@@ -170,25 +173,26 @@ fn self_registered_apps_cannot_have_access_token_claims() {
 fn an_app_manages_its_own_registration_and_no_other() {
     let mut flow = Flow::new();
     open(&mut flow, Registration::Open);
-    let record = register(&mut flow, json!({ "redirect_uris": [BACK] }), None).expect("anybody may");
+    let record = register(&mut flow, json!({ "redirect_uris": [REDIRECT_URI] }), None).expect("anybody may");
     let (id, token) = (&record["client_id"], &record["registration_access_token"]);
     let (id, token) = (id.as_str().expect("text").to_owned(), token.as_str().expect("text").to_owned());
     let own = (id.as_str(), token.as_str());
-    let read = manage(&mut flow, own, Manage::Read).expect("it is its own");
-    assert_eq!((&read["redirect_uris"], &read["client_secret"]), (&json!([BACK]), &Json::Null));
-    assert_eq!(manage(&mut flow, (&id, "guessed"), Manage::Read), Err((401, "invalid_token")));
-    assert_eq!(manage(&mut flow, ("web", &token), Manage::Delete), Err((401, "invalid_token")));
-    let another = json!({ "client_id": "web", "redirect_uris": [BACK] });
-    assert_eq!(manage(&mut flow, own, Manage::Replace(another)), Err((400, "invalid_client_metadata")));
-    let next = json!({ "client_id": id, "client_name": "Newer", "redirect_uris": [BACK, "https://new.example/2"] });
-    let changed = manage(&mut flow, own, Manage::Replace(next)).expect("it is its own");
+    let read = manage(&mut flow, own, RegistrationAction::Read).expect("it is its own");
+    assert_eq!((&read["redirect_uris"], &read["client_secret"]), (&json!([REDIRECT_URI]), &Json::Null));
+    assert_eq!(manage(&mut flow, (&id, "guessed"), RegistrationAction::Read), Err((401, "invalid_token")));
+    assert_eq!(manage(&mut flow, ("web", &token), RegistrationAction::Delete), Err((401, "invalid_token")));
+    let another = json!({ "client_id": "web", "redirect_uris": [REDIRECT_URI] });
+    assert_eq!(manage(&mut flow, own, RegistrationAction::Replace(another)), Err((400, "invalid_client_metadata")));
+    let next =
+        json!({ "client_id": id, "client_name": "Newer", "redirect_uris": [REDIRECT_URI, "https://new.example/2"] });
+    let changed = manage(&mut flow, own, RegistrationAction::Replace(next)).expect("it is its own");
     assert_eq!(changed["client_name"], "Newer");
-    assert_eq!(manage(&mut flow, own, Manage::Delete), Ok(Json::Null));
-    assert_eq!(manage(&mut flow, own, Manage::Read), Err((401, "invalid_token")), "it is gone");
+    assert_eq!(manage(&mut flow, own, RegistrationAction::Delete), Ok(Json::Null));
+    assert_eq!(manage(&mut flow, own, RegistrationAction::Read), Err((401, "invalid_token")), "it is gone");
 }
 
 #[test]
-fn apps_with_pairwise_names_cannot_compare_whom_they_know() {
+fn pairwise_subjects_differ_between_apps() {
     let mut flow = Flow::new();
     open(&mut flow, Registration::Open);
     let mut name_at = |host: &str| {

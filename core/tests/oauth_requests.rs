@@ -1,7 +1,7 @@
 //! Authorization requests as apps send them: which are accepted, and which errors the others get.
 
-use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, OAuthError, PushRequest, challenge};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::Client;
 
 use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
@@ -9,7 +9,7 @@ use crate::oauth_fixture::*;
 
 /// What an app gets back: the name and the value of the first parameter, and its `state`.
 fn answer(flow: &Flow, query: &str) -> (String, String, Option<String>) {
-    let mut back = flow.back(query, true);
+    let mut back = flow.redirect_params(query, true);
     let state = back.iter().find(|(name, _)| name == "state").map(|(_, state)| state.clone());
     let (name, value) = back.swap_remove(0);
     (name, value, state)
@@ -27,7 +27,7 @@ fn pair(name: &str, value: &str) -> String {
 }
 
 #[test]
-fn a_long_state_comes_back_at_every_way() {
+fn long_state_is_returned_in_every_flow() {
     let flow = Flow::new();
     for state in ["x".repeat(1025), "x".repeat(4096), "{\"a\": \"b+c/d=\"}%".repeat(240), "é".repeat(2048)] {
         let query = flow.query("").replace("state=s+1", &pair("state", &state));
@@ -91,7 +91,7 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
 }
 
 #[test]
-fn an_app_that_asks_for_unknown_scopes_alone_hears_so() {
+fn request_with_only_unknown_scopes_is_rejected() {
     let mut flow = Flow::new();
     for (scope, expected) in [
         ("openid,profile,email", "error"),
@@ -121,7 +121,7 @@ fn an_app_that_asks_for_unknown_scopes_alone_hears_so() {
 }
 
 #[test]
-fn an_app_on_the_persons_own_machine_takes_any_port() {
+fn loopback_redirect_uri_accepts_any_port() {
     let mut flow = Flow::new();
     let mut is_known = |registered: &str, named: &str, fapi2: Option<bool>| {
         let phone = flow.world.view.get::<Client>("phone").expect("it is registered").clone();
@@ -156,7 +156,7 @@ fn an_app_on_the_persons_own_machine_takes_any_port() {
 }
 
 #[test]
-fn operators_hear_why_a_request_was_refused_and_what_would_mend_it() {
+fn rejected_request_reports_cause_and_remedy_to_operators() {
     let mut flow = Flow::new();
     let without_pkce = flow.query("").split("&code_challenge").next().expect("a query").to_owned();
     for (query, words) in [

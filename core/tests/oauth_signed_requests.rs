@@ -2,8 +2,8 @@
 //! key that was proved with the request.
 
 use serde_json::{Value as Json, json};
-use symbolon_core::ask::Outcome;
-use symbolon_core::oauth::{Authorization, Authorize, KeyProof, OAuthError, PushRequest};
+use symbolon_core::oauth::{Authorization, Authorize, DpopProof, OAuthError, PushRequest};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, present};
@@ -62,7 +62,7 @@ impl Bank {
         let world = &self.flow.world;
         let assertion = self.key.assertion(world, "bank", json!({}));
         let form = format!("{form}&client_assertion_type={TYPE}&client_assertion={assertion}");
-        let proof = proof.map(|key| KeyProof::new(key.proof(world, ("POST", "/par"), None, json!({}))));
+        let proof = proof.map(|key| DpopProof::new(key.proof(world, ("POST", "/par"), None, json!({}))));
         match world.decide(&PushRequest(present("", &form).with_proof(proof))) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|pushed| pushed.request_uri),
             Outcome::Work(work) => panic!("{work:?}"),
@@ -92,7 +92,7 @@ impl Bank {
 }
 
 #[test]
-fn each_flaw_of_a_signed_request_has_its_error() {
+fn each_defect_in_a_signed_request_has_its_own_error() {
     let bank = Bank::new(|_| {});
     let now = bank.flow.world.now.seconds();
     assert!(bank.push(&bank.signed(&json!({})), None).is_ok());
@@ -136,7 +136,7 @@ fn a_proof_binds_the_code_of_signed_and_plain_requests_alike() {
         let world = &bank.flow.world;
         let proof = key.proof(world, ("POST", "/token"), None, json!({}));
         let question = symbolon_core::oauth::IssueToken(
-            present(&basic("app", SECRET), "grant_type=client_credentials").with_proof(Some(KeyProof::new(proof))),
+            present(&basic("app", SECRET), "grant_type=client_credentials").with_proof(Some(DpopProof::new(proof))),
         );
         let Outcome::Done { answer: Ok(issued), .. } = world.decide(&question) else { panic!("the proof is good") };
         claims(&issued.sign().access_token)["cnf"]["jkt"].clone()
@@ -156,7 +156,7 @@ fn a_proof_binds_the_code_of_signed_and_plain_requests_alike() {
 }
 
 #[test]
-fn a_client_can_be_held_to_signed_requests() {
+fn client_can_be_required_to_sign_requests() {
     let bank = Bank::new(|bank| bank.require_signed_request_object = Some(true));
     assert!(bank.push(&bank.signed(&json!({})), None).is_ok());
     let refused = bank.push(&bank.plain(&json!({})), None).expect_err("it is not signed");
@@ -170,9 +170,9 @@ fn a_client_can_be_held_to_signed_requests() {
     web.jwks = Some(key.jwks());
     web.require_signed_request_object = Some(true);
     flow.world.register("web", web);
-    assert_eq!(flow.back(&flow.query(""), true)[0].1, "invalid_request");
+    assert_eq!(flow.redirect_params(&flow.query(""), true)[0].1, "invalid_request");
     let pairs: Vec<(String, String)> = serde_urlencoded::from_str(&flow.query("")).expect("pairs");
     let parameters: Json = pairs.into_iter().map(|(name, value)| (name, Json::from(value))).collect();
     let signed = key.sign(&json!({ "alg": "ES256" }), &parameters);
-    assert_eq!(flow.back(&format!("client_id=web&request={signed}"), true)[0].0, "code");
+    assert_eq!(flow.redirect_params(&format!("client_id=web&request={signed}"), true)[0].0, "code");
 }

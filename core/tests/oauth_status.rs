@@ -1,4 +1,4 @@
-//! What becomes of a token: introspection, revocation, the published keys and the metadata.
+//! Tests introspection, revocation, the JWK Set and the discovery metadata.
 
 use std::sync::Arc;
 
@@ -6,9 +6,9 @@ use serde_json::json;
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{ExpiringMap, Incarnation, NodeId, ReplicaId};
 use symbolon_core::keys::signing::OwnKey;
-use symbolon_core::oauth::{Flaw, Introspection, Proof, discovery, jwks, jwks_max_age, verify};
+use symbolon_core::oauth::{Introspection, SignatureCache, TokenError, discovery, jwks, jwks_max_age, verify};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, DataKey, EntryId, EntryValue, KeyStage, Names, Subject, status,
+    Client, ClientAuthMethod, CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, KeyStage, status,
 };
 use symbolon_core::time::Wall;
 
@@ -70,16 +70,16 @@ fn a_token_is_inactive_at_its_expiry_and_stays_so_below_the_purge_mark() {
     world.now = NOW;
     world.view.entries.purge(later(600));
     assert_eq!(world.introspected(&token), inactive(), "a clock that went back revives nothing");
-    assert_eq!(verify(&world.view, &token, NOW, &Proof::default()), Err(Flaw::Expired));
+    assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::Expired));
 }
 
 #[test]
-fn a_token_from_the_future_is_not_yet_good() {
+fn future_dated_token_is_not_yet_valid() {
     let mut world = World::new();
     world.now = later(11);
     let token = world.issued("").access_token;
-    assert_eq!(verify(&world.view, &token, NOW, &Proof::default()), Err(Flaw::NotYetValid));
-    assert!(verify(&world.view, &token, later(1), &Proof::default()).is_ok(), "within the drift budget");
+    assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::NotYetValid));
+    assert!(verify(&world.view, &token, later(1), &SignatureCache::default()).is_ok(), "within the drift budget");
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn only_the_client_of_a_token_revokes_it() {
 }
 
 #[test]
-fn revoking_what_is_no_good_is_done_already() {
+fn revoking_an_invalid_token_succeeds() {
     let mut world = World::new();
     let token = world.issued("").access_token;
     assert_eq!(revoke(&world, "garbage"), Verdict::Done(None));
@@ -130,7 +130,7 @@ fn tokens_end_with_their_client() {
 }
 
 #[test]
-fn a_token_is_the_business_of_its_client_and_of_whom_it_is_meant_for() {
+fn only_client_and_audience_may_introspect_a_token() {
     let mut world = World::new();
     let token = world.issued("").access_token;
     let told = |world: &World, client: &str| {
@@ -149,7 +149,7 @@ fn a_token_is_the_business_of_its_client_and_of_whom_it_is_meant_for() {
 }
 
 #[test]
-fn a_node_that_was_away_says_so_before_it_says_no() {
+fn stale_node_reports_unavailable_instead_of_inactive() {
     let mut world = World::new();
     let token = world.issued("").access_token;
     world.view.is_caught_up = false;
@@ -160,26 +160,26 @@ fn a_node_that_was_away_says_so_before_it_says_no() {
 }
 
 #[test]
-fn everything_of_a_client_ends_at_once_but_what_it_gets_afterwards() {
+fn client_cutoff_revokes_existing_tokens_but_not_later_ones() {
     let mut world = World::new();
     let before = world.issued("").access_token;
-    let cut = |world: &mut World, subject: Subject<'_>, number| {
-        let names = Names::one(ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) }, number);
+    let cut = |world: &mut World, subject: CutoffSubject<'_>, number| {
+        let names = CutoffVector::one(ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) }, number);
         world.view.entries.insert(later(86_400), subject.entry(), names.write());
     };
-    cut(&mut world, Subject::Client("post"), 1);
-    assert!(verify(&world.view, &before, NOW, &Proof::default()).is_ok(), "another client's");
-    cut(&mut world, Subject::Client("app"), 1);
-    assert_eq!(verify(&world.view, &before, NOW, &Proof::default()), Err(Flaw::Revoked));
+    cut(&mut world, CutoffSubject::Client("post"), 1);
+    assert!(verify(&world.view, &before, NOW, &SignatureCache::default()).is_ok(), "another client's");
+    cut(&mut world, CutoffSubject::Client("app"), 1);
+    assert_eq!(verify(&world.view, &before, NOW, &SignatureCache::default()), Err(TokenError::Revoked));
     let after = world.issued("").access_token;
-    assert!(verify(&world.view, &after, NOW, &Proof::default()).is_ok());
-    cut(&mut world, Subject::Everybody, 2);
-    assert_eq!(verify(&world.view, &after, NOW, &Proof::default()), Err(Flaw::Revoked));
-    assert!(verify(&world.view, &world.issued("").access_token, NOW, &Proof::default()).is_ok());
+    assert!(verify(&world.view, &after, NOW, &SignatureCache::default()).is_ok());
+    cut(&mut world, CutoffSubject::Everybody, 2);
+    assert_eq!(verify(&world.view, &after, NOW, &SignatureCache::default()), Err(TokenError::Revoked));
+    assert!(verify(&world.view, &world.issued("").access_token, NOW, &SignatureCache::default()).is_ok());
 }
 
 #[test]
-fn an_unknown_key_is_asked_for_but_not_for_a_token_that_is_no_good_anyway() {
+fn unknown_key_is_looked_up_only_for_otherwise_valid_tokens() {
     let (mut world, mut elsewhere) = (World::new(), World::with(soft_crypto(2)));
     let token = elsewhere.issued("").access_token;
     let body = |token: &str| format!("client_id=post&client_secret={SECRET}&token={token}");
@@ -201,28 +201,28 @@ fn an_unknown_key_is_asked_for_but_not_for_a_token_that_is_no_good_anyway() {
 }
 
 #[test]
-fn a_withdrawn_key_verifies_nothing_and_nobody_is_asked_for_it() {
+fn withdrawn_key_is_rejected_without_peer_lookup() {
     let mut world = World::new();
     let (token, kid) = (world.issued("").access_token, world.keys[0].published.kid.clone());
     world.put_value(status::KEYS, &kid, status::denied());
-    assert_eq!(verify(&world.view, &token, NOW, &Proof::default()), Err(Flaw::WithdrawnKey));
+    assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::WithdrawnKey));
     assert_eq!(jwks(&world.view, NOW), json!({"keys": []}));
     world.view.token_keys.remove(&kid);
     assert_eq!(world.introspected(&token), inactive());
 }
 
 #[test]
-fn a_retiring_key_verifies_until_its_instant_and_never_again() {
+fn retiring_key_verifies_only_until_its_expiry() {
     let mut world = World::new();
     let (token, kid) = (world.issued("").access_token, world.keys[0].published.kid.clone());
     world.restage(&kid, KeyStage::Retiring(later(60)));
-    assert!(verify(&world.view, &token, Wall(later(60).0 - 1), &Proof::default()).is_ok());
-    assert_eq!(verify(&world.view, &token, later(60), &Proof::default()), Err(Flaw::RetiredKey));
+    assert!(verify(&world.view, &token, Wall(later(60).0 - 1), &SignatureCache::default()).is_ok());
+    assert_eq!(verify(&world.view, &token, later(60), &SignatureCache::default()), Err(TokenError::RetiredKey));
     assert_eq!(jwks(&world.view, later(60)), json!({"keys": []}));
     world.view.entries.purge(later(60));
     assert_eq!(
-        verify(&world.view, &token, NOW, &Proof::default()),
-        Err(Flaw::RetiredKey),
+        verify(&world.view, &token, NOW, &SignatureCache::default()),
+        Err(TokenError::RetiredKey),
         "also when the clock goes back"
     );
 }
@@ -250,7 +250,7 @@ fn the_key_set_is_the_sorted_union_of_what_may_sign() {
 
 /// The checks of the conformance test OIDCCDiscoveryEndpointVerification, for the endpoints that exist.
 #[test]
-fn the_metadata_names_what_there_is() {
+fn metadata_lists_the_supported_endpoints() {
     let document = discovery(&config());
     assert_eq!(document["issuer"], ISSUER);
     for endpoint in [

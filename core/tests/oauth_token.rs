@@ -29,7 +29,7 @@ fn refusal(verdict: Verdict<TokenReply>) -> OAuthError {
 
 /// Asserts a refusal with this error code and status. Only a 401 comes with a challenge.
 #[track_caller]
-fn refused(verdict: Verdict<TokenReply>, name: &str, status: u16) {
+fn assert_refused(verdict: Verdict<TokenReply>, name: &str, status: u16) {
     let error = refusal(verdict);
     assert_eq!((error.error, error.status), (name, status), "{error}");
     assert_eq!(error.challenge, status == 401);
@@ -42,7 +42,7 @@ fn app() -> String {
 }
 
 #[test]
-fn a_token_says_what_rfc_9068_asks_for() {
+fn access_token_has_rfc_9068_claims() {
     let world = World::new();
     let reply = world.issued("scope=read");
     assert_eq!((reply.token_type, reply.expires_in, reply.scope.as_deref()), ("Bearer", 600, Some("read")));
@@ -71,7 +71,7 @@ fn the_reply_is_the_json_of_rfc_6749() {
 }
 
 #[test]
-fn the_same_seed_issues_the_same_token_and_no_name_comes_twice() {
+fn tokens_are_deterministic_per_seed_and_have_unique_ids() {
     let (one, other) = (World::new(), World::new());
     let first = one.issued("");
     assert_eq!(first, other.issued(""));
@@ -93,19 +93,19 @@ fn a_secret_may_come_in_the_header_or_in_the_form() {
     assert!(matches!(world.token(Some(&post_by_basic), GRANT), Verdict::Done(_)), "either way shows that it knows");
     let app_by_post = format!("{GRANT}&client_id=app&client_secret={SECRET}");
     assert!(matches!(world.token(None, &app_by_post), Verdict::Done(_)));
-    refused(world.token(None, &format!("{GRANT}&client_id=app")), "invalid_client", 401);
-    refused(world.token(Some(&basic("spa", SECRET)), GRANT), "invalid_client", 401);
+    assert_refused(world.token(None, &format!("{GRANT}&client_id=app")), "invalid_client", 401);
+    assert_refused(world.token(Some(&basic("spa", SECRET)), GRANT), "invalid_client", 401);
 }
 
 #[test]
-fn one_request_has_one_way_to_authenticate() {
+fn multiple_authentication_methods_are_rejected() {
     let world = World::new();
     let app = app();
     for more in ["client_secret=x", "client_assertion=x", "client_id=other"] {
-        refused(world.token(Some(&app), &format!("{GRANT}&{more}")), "invalid_request", 400);
+        assert_refused(world.token(Some(&app), &format!("{GRANT}&{more}")), "invalid_request", 400);
     }
-    refused(world.token(None, &format!("{GRANT}&client_id=app&client_assertion=x")), "invalid_client", 401);
-    refused(world.token(None, GRANT), "invalid_client", 401);
+    assert_refused(world.token(None, &format!("{GRANT}&client_id=app&client_assertion=x")), "invalid_client", 401);
+    assert_refused(world.token(None, GRANT), "invalid_client", 401);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_broken_authorization_header_is_a_failed_authentication() {
         &huge_id,
     ];
     for header in headers {
-        refused(world.token(Some(header), GRANT), "invalid_client", 401);
+        assert_refused(world.token(Some(header), GRANT), "invalid_client", 401);
     }
 }
 
@@ -144,7 +144,7 @@ fn both_halves_of_basic_may_be_form_encoded() {
     let header = basic("%61pp", "a+b%3Ac%25d%2B%C3%A9");
     assert!(matches!(world.token(Some(&header), GRANT), Verdict::Done(_)));
     assert!(matches!(world.token(Some(&basic("app", odd)), GRANT), Verdict::Done(_)), "many send it as it is");
-    refused(world.token(Some(&basic("app", "a b:c%d é")), GRANT), "invalid_client", 401);
+    assert_refused(world.token(Some(&basic("app", "a b:c%d é")), GRANT), "invalid_client", 401);
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn a_challenge_names_the_realm_and_cannot_be_broken_out_of() {
 }
 
 #[test]
-fn a_former_secret_is_good_until_its_instant() {
+fn former_secret_is_valid_until_its_expiry() {
     let mut world = World::new();
     let secret = |until| ClientSecret {
         creation: None,
@@ -174,28 +174,28 @@ fn a_former_secret_is_good_until_its_instant() {
         assert!(matches!(world.token(Some(&basic("app", good)), GRANT), Verdict::Done(_)));
     }
     world.now = Wall(NOW.0 + 1);
-    refused(world.token(Some(&app()), GRANT), "invalid_client", 401);
+    assert_refused(world.token(Some(&app()), GRANT), "invalid_client", 401);
     assert!(matches!(world.token(Some(&basic("app", "new")), GRANT), Verdict::Done(_)));
 }
 
 #[test]
-fn an_unknown_client_is_asked_for_and_a_deleted_one_is_refused() {
+fn unknown_client_is_looked_up_and_deleted_client_is_rejected() {
     let mut world = World::new();
     let verdict = world.token(Some(&basic("elsewhere", SECRET)), GRANT);
     let Verdict::Missing(DataKey::Client(id), Err(error)) = verdict else { panic!("{verdict:?}") };
     assert_eq!((id.as_str(), error.error, error.status), ("elsewhere", "invalid_client", 401));
 
     world.delete_client("app");
-    refused(world.token(Some(&app()), GRANT), "invalid_client", 401);
+    assert_refused(world.token(Some(&app()), GRANT), "invalid_client", 401);
     world.delete_client("never-seen");
-    refused(world.token(Some(&basic("never-seen", SECRET)), GRANT), "invalid_client", 401);
+    assert_refused(world.token(Some(&basic("never-seen", SECRET)), GRANT), "invalid_client", 401);
 
     world.put_value(status::CLIENTS, "app", status::reinstated());
     assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Done(_)));
 }
 
 #[test]
-fn a_profile_that_came_without_its_secret_is_asked_for() {
+fn client_replicated_without_its_secret_triggers_peer_lookup() {
     let mut world = World::new();
     world.remove::<ClientSecret>("app");
     assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Missing(DataKey::Client(_), Err(_))));
@@ -206,23 +206,23 @@ fn a_profile_that_came_without_its_secret_is_asked_for() {
 #[test]
 fn a_grant_is_known_allowed_and_for_confidential_clients() {
     let mut world = World::new();
-    refused(world.token(Some(&app()), "scope=read"), "invalid_request", 400);
-    refused(world.token(Some(&app()), "grant_type="), "invalid_request", 400);
+    assert_refused(world.token(Some(&app()), "scope=read"), "invalid_request", 400);
+    assert_refused(world.token(Some(&app()), "grant_type="), "invalid_request", 400);
     for grant in ["password", "implicit", "CLIENT_CREDENTIALS", "%00"] {
-        refused(world.token(Some(&app()), &format!("grant_type={grant}")), "unsupported_grant_type", 400);
+        assert_refused(world.token(Some(&app()), &format!("grant_type={grant}")), "unsupported_grant_type", 400);
     }
-    refused(world.token(None, &format!("{GRANT}&client_id=spa")), "unauthorized_client", 400);
+    assert_refused(world.token(None, &format!("{GRANT}&client_id=spa")), "unauthorized_client", 400);
     let grants = ["refresh_token".to_owned()].into();
     let other = Client { grants, ..client(ClientAuthMethod::SecretBasic, &["read"]) };
     world.register("other", other);
-    refused(world.token(Some(&basic("other", SECRET)), GRANT), "unauthorized_client", 400);
+    assert_refused(world.token(Some(&basic("other", SECRET)), GRANT), "unauthorized_client", 400);
 }
 
 #[test]
 fn a_parameter_twice_is_refused_and_an_unknown_one_ignored() {
     let world = World::new();
     for twice in ["scope=read&scope=read", "scope=&scope=read", "sc%6Fpe=read&scope=read", "x=1&x=2"] {
-        refused(world.token(Some(&app()), &format!("{GRANT}&{twice}")), "invalid_request", 400);
+        assert_refused(world.token(Some(&app()), &format!("{GRANT}&{twice}")), "invalid_request", 400);
     }
     // OIDCCEnsureRequestWithUnknownParameterSucceeds, at the token endpoint
     assert!(matches!(world.token(Some(&app()), &format!("{GRANT}&extra=foobar")), Verdict::Done(_)));
@@ -238,7 +238,7 @@ fn scopes_are_a_subset_of_the_clients_in_any_order() {
     let many = "read+".repeat(65);
     assert_eq!(world.issued(&format!("scope={many}")).scope.as_deref(), Some("read"));
     for bad in ["admin", "read+admin", "Read", "%22", "read%09write", "read%00"] {
-        refused(world.token(Some(&app()), &format!("{GRANT}&scope={bad}")), "invalid_scope", 400);
+        assert_refused(world.token(Some(&app()), &format!("{GRANT}&scope={bad}")), "invalid_scope", 400);
     }
 }
 
@@ -247,7 +247,7 @@ fn a_scope_whose_definition_was_removed_is_granted_no_more() {
     let mut world = World::new();
     world.remove::<Scope>("write");
     assert_eq!(world.issued("").scope.as_deref(), Some("read"));
-    refused(world.token(Some(&app()), &format!("{GRANT}&scope=write")), "invalid_scope", 400);
+    assert_refused(world.token(Some(&app()), &format!("{GRANT}&scope=write")), "invalid_scope", 400);
     world.remove::<Scope>("read");
     let reply = world.issued("");
     assert_eq!(reply.scope, None);
@@ -269,7 +269,7 @@ fn more_scopes_than_the_bound_are_refused() {
         world.token(Some(&app()), &format!("{GRANT}&scope={}", names[..64].join("+"))),
         Verdict::Done(_)
     ));
-    refused(world.token(Some(&app()), &format!("{GRANT}&scope={}", names.join("+"))), "invalid_scope", 400);
+    assert_refused(world.token(Some(&app()), &format!("{GRANT}&scope={}", names.join("+"))), "invalid_scope", 400);
 }
 
 #[test]
@@ -285,7 +285,7 @@ fn a_resource_narrows_the_audience_and_never_widens_it() {
     assert_eq!(aud("audience=https://a.example"), "https://a.example");
     assert_eq!(aud("resource=https://a.example&resource=https://b.example"), both);
     for bad in [ISSUER, "https://c.example", "https://a.example/a", "x&resource=https://a.example"] {
-        refused(world.token(Some(&app()), &format!("{GRANT}&resource={bad}")), "invalid_target", 400);
+        assert_refused(world.token(Some(&app()), &format!("{GRANT}&resource={bad}")), "invalid_target", 400);
     }
     let many = "&resource=https://a.example".repeat(20);
     assert_eq!(aud(&many[1..]), "https://a.example");
@@ -311,10 +311,10 @@ fn lifetimes_come_from_the_client_and_are_bounded() {
 }
 
 #[test]
-fn a_node_that_cannot_sign_or_is_not_ready_says_so() {
+fn node_that_cannot_sign_or_is_not_ready_reports_unavailable() {
     let mut world = World::new();
     world.view.readiness.reasons.push(("clock", "the clock jumped".into()));
-    refused(world.token(Some(&app()), GRANT), "temporarily_unavailable", 503);
+    assert_refused(world.token(Some(&app()), GRANT), "temporarily_unavailable", 503);
     world.view.readiness = Readiness::default();
     world.view.signer = None;
     let error = refusal(world.token(Some(&app()), GRANT));
@@ -322,7 +322,7 @@ fn a_node_that_cannot_sign_or_is_not_ready_says_so() {
 }
 
 #[test]
-fn an_empty_secret_is_none() {
+fn empty_secret_counts_as_absent() {
     let world = World::new();
     let token = |who: &str, form: &str| match world.token(Some(&basic(who, "")), form) {
         Verdict::Done(_) => "done",

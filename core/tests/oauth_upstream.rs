@@ -1,18 +1,18 @@
-//! People sign in at another provider. The tests play the provider: they answer what this server asks, rightly and in every wrong way.
+//! Tests sign-in at an upstream provider. The tests act as the provider, and return both valid and invalid responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::ask::{Call, Change, Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{
-    FactorProof, LogInFromUpstream, LoggedIn, OpenSession, Passed, ShowSecondFactor, TieUpstream, TrustBrowser,
-    UpstreamFault, Vouched,
+    ExternalIdentity, FactorProof, FirstFactorResult, IssuedSession, LinkUpstream, LogInFromUpstream, OpenSession,
+    TrustBrowser, UpstreamFault, VerifySecondFactor,
 };
 use symbolon_core::oauth::*;
+use symbolon_core::request::{Change, Context, Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
 use symbolon_core::state::{
-    AUTHENTICATOR_SECRET_BYTES, Authenticator, CellId, Collection, Group, Member, Membership, Profile, Sub,
+    AUTHENTICATOR_SECRET_BYTES, Authenticator, CellId, Collection, CollectionValue, Group, Membership, Profile, Sub,
     UpstreamIdentity, status,
 };
 use symbolon_core::time::Wall;
@@ -20,12 +20,12 @@ use symbolon_core::time::Wall;
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
-const THERE: &str = "https://accounts.example";
+const PROVIDER_URL: &str = "https://accounts.example";
 const REQUEST: &str = "client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid\
                        &code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM&code_challenge_method=S256";
 
 /// This server, and the scripted answers of the provider.
-struct Play {
+struct Fixture {
     world: World,
     key: ForeignSigner,
     /// The provider's response at each address.
@@ -35,13 +35,13 @@ struct Play {
     /// The header of the ID token.
     header: Json,
     /// All requests that were sent to the provider.
-    calls: Vec<Call>,
+    calls: Vec<UpstreamRequest>,
 }
 
 fn upstream() -> Upstream {
     Upstream {
         name: "work".into(),
-        issuer: THERE.into(),
+        issuer: PROVIDER_URL.into(),
         client_id: "us & them".into(),
         client_secret: "a+b/c".to_owned().into(),
         adds_users: true,
@@ -51,8 +51,8 @@ fn upstream() -> Upstream {
     }
 }
 
-impl Play {
-    fn new() -> Play {
+impl Fixture {
+    fn new() -> Fixture {
         let mut world = World::new();
         world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![upstream()], ..config() });
         let app = symbolon_core::state::Client {
@@ -63,8 +63,8 @@ impl Play {
         world.register("web", app);
         let key = ForeignSigner::new(9);
         let metadata = json!({
-            "issuer": THERE, "authorization_endpoint": format!("{THERE}/go?x=1"), "token_endpoint": format!("{THERE}/token"),
-            "userinfo_endpoint": format!("{THERE}/userinfo"), "jwks_uri": format!("{THERE}/jwks"),
+            "issuer": PROVIDER_URL, "authorization_endpoint": format!("{PROVIDER_URL}/go?x=1"), "token_endpoint": format!("{PROVIDER_URL}/token"),
+            "userinfo_endpoint": format!("{PROVIDER_URL}/userinfo"), "jwks_uri": format!("{PROVIDER_URL}/jwks"),
         });
         let userinfo = json!({
             "sub": "ada-there", "preferred_username": "ada", "email": "ada@example.org", "email_verified": true,
@@ -72,12 +72,12 @@ impl Play {
         });
         let keys = serde_json::from_str(&key.jwks()).expect("JSON");
         let says = [("/.well-known/openid-configuration", metadata), ("/userinfo", userinfo), ("/jwks", keys)].into();
-        Play { world, key, says, other: json!({}), header: json!({ "alg": "ES256" }), calls: Vec::new() }
+        Fixture { world, key, says, other: json!({}), header: json!({ "alg": "ES256" }), calls: Vec::new() }
     }
 
     /// Decides a question. The provider answers its requests, and no peer has newer data.
     fn decide<Q: Question>(&mut self, question: &Q, nonce: &str) -> (Q::Answer, Vec<Change>) {
-        let mut known = Known::default();
+        let mut known = WorkResults::default();
         for _ in 0..9 {
             let on = Context {
                 state: &self.world.view,
@@ -87,17 +87,17 @@ impl Play {
             };
             match question.decide(&on) {
                 Outcome::Done { answer, changes } => return (answer, changes),
-                Outcome::Missing(wanted, answer) if known.is_nowhere(&wanted) => return (answer, Vec::new()),
-                Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
+                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return (answer, Vec::new()),
+                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
                 Outcome::Work(Work::Call(call)) => {
-                    let path = call.address.strip_prefix(THERE).expect("nobody else is called").to_owned();
+                    let path = call.address.strip_prefix(PROVIDER_URL).expect("nobody else is called").to_owned();
                     let text = match path.as_str() {
                         "/token" => Some(self.tokens(nonce).to_string()),
                         path => self.says.get(path).map(Json::to_string),
                     };
                     let address = call.address.clone();
                     self.calls.push(call);
-                    known.learn(Worked::Called { address, text: text.map(Arc::from), is_new: true });
+                    known.learn(WorkResult::Called { address, text: text.map(Arc::from), is_new: true });
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
@@ -108,7 +108,7 @@ impl Play {
     fn tokens(&self, nonce: &str) -> Json {
         let now = self.world.now.seconds();
         let mut claims = json!({
-            "iss": THERE, "aud": "us & them", "sub": "ada-there", "iat": now, "exp": now + 300, "nonce": nonce,
+            "iss": PROVIDER_URL, "aud": "us & them", "sub": "ada-there", "iat": now, "exp": now + 300, "nonce": nonce,
         });
         let (Json::Object(all), Json::Object(other)) = (&mut claims, self.other.clone()) else { panic!("objects") };
         all.extend(other);
@@ -117,35 +117,35 @@ impl Play {
     }
 
     /// Starts a sign-in at the provider. Returns the parameters of the redirect, and the cookie.
-    fn leave(&mut self, request: &str) -> Result<(BTreeMap<String, String>, String), UpstreamFault> {
-        let question = LeaveFor { upstream: "work".into(), request: request.into(), ties: None };
+    fn start(&mut self, request: &str) -> Result<(BTreeMap<String, String>, String), UpstreamFault> {
+        let question = StartUpstreamSignIn { upstream: "work".into(), request: request.into(), ties: None };
         let left = self.decide(&question, "").0?;
         let (to, query) = left.address.split_once("?x=1&").expect("its own query stays");
-        assert_eq!(to, format!("{THERE}/go"));
+        assert_eq!(to, format!("{PROVIDER_URL}/go"));
         Ok((serde_urlencoded::from_str(query).expect("pairs"), left.cookie.to_string()))
     }
 
-    fn come_back(&mut self, query: &str, cookie: Option<&str>, nonce: &str) -> Returned {
+    fn callback(&mut self, query: &str, cookie: Option<&str>, nonce: &str) -> UpstreamCallbackResult {
         let answer = Form::parse(query.as_bytes()).expect("a query");
         let cookie = cookie.map(|cookie| cookie.to_owned().into());
-        self.decide(&ComeBack { upstream: "work".into(), answer, cookie }, nonce).0
+        self.decide(&UpstreamCallback { upstream: "work".into(), answer, cookie }, nonce).0
     }
 
     /// Runs a whole sign-in at the provider, including the callback.
-    fn travel(&mut self, request: &str) -> Result<Vouched, UpstreamFault> {
-        let (asked, cookie) = self.leave(request)?;
-        let returned = self.come_back(&format!("code=c&state={}", asked["state"]), Some(&cookie), &asked["nonce"]);
+    fn run_flow(&mut self, request: &str) -> Result<ExternalIdentity, UpstreamFault> {
+        let (asked, cookie) = self.start(request)?;
+        let returned = self.callback(&format!("code=c&state={}", asked["state"]), Some(&cookie), &asked["nonce"]);
         assert_eq!(returned.request.as_deref(), Some(request));
         returned.who
     }
 
-    fn log_in(&mut self, who: &Vouched) -> Result<LoggedIn, UpstreamFault> {
+    fn log_in(&mut self, who: &ExternalIdentity) -> Result<IssuedSession, UpstreamFault> {
         let (answer, changes) = self.decide(&LogInFromUpstream(who.clone()), "");
-        self.carry_out(changes);
+        self.apply(changes);
         answer.map(|passed| passed.signed_in().expect("no second factor"))
     }
 
-    fn carry_out(&mut self, changes: Vec<Change>) {
+    fn apply(&mut self, changes: Vec<Change>) {
         for change in changes {
             match change {
                 Change::Put(CellId { collection, id }, value) => self.world.put_value(collection, &id, value),
@@ -162,9 +162,9 @@ impl Play {
     }
 }
 
-fn vouched(subject: &str, claims: Json) -> Vouched {
+fn identity(subject: &str, claims: Json) -> ExternalIdentity {
     let Json::Object(claims) = claims else { panic!("an object") };
-    Vouched { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
+    ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
 }
 
 fn later_by(seconds: u64) -> Wall {
@@ -172,9 +172,9 @@ fn later_by(seconds: u64) -> Wall {
 }
 
 #[test]
-fn a_person_goes_there_and_comes_back() {
-    let mut play = Play::new();
-    let (asked, cookie) = play.leave(&format!("{REQUEST}&prompt=login&max_age=60")).expect("it is there");
+fn upstream_sign_in_redirects_and_redeems_the_code() {
+    let mut play = Fixture::new();
+    let (asked, cookie) = play.start(&format!("{REQUEST}&prompt=login&max_age=60")).expect("it is there");
     assert_eq!(asked["scope"], "openid profile email");
     assert_eq!(asked["redirect_uri"], format!("{ISSUER}/ui/upstream/work/back"));
     assert_eq!((asked["prompt"].as_str(), asked["max_age"].as_str()), ("login", "60"));
@@ -183,8 +183,8 @@ fn a_person_goes_there_and_comes_back() {
 
     play.calls.clear();
     play.other = json!({ "auth_time": play.world.now.seconds() - 5 });
-    let back = format!("code=c&state={}&iss={THERE}", asked["state"]);
-    let who = play.come_back(&back, Some(&cookie), &asked["nonce"]).who.expect("all is right");
+    let back = format!("code=c&state={}&iss={PROVIDER_URL}", asked["state"]);
+    let who = play.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("all is right");
     assert_eq!((who.subject.as_str(), &who.claims["name"]), ("ada-there", &json!("Ada")));
     assert_eq!(who.authenticated, Some(Wall(play.world.now.0 - 5000)));
     let token = play.calls.iter().find(|call| call.form.is_some()).expect("the code was redeemed");
@@ -196,7 +196,7 @@ fn a_person_goes_there_and_comes_back() {
     assert_eq!((form["code"].as_str(), &form["redirect_uri"]), ("c", &asked["redirect_uri"]));
     assert_eq!(play.calls.iter().filter(|call| call.form.is_some()).count(), 1, "a code is redeemed once");
 
-    let LoggedIn { cookie, session } = play.log_in(&who).expect("she gets a user");
+    let IssuedSession { cookie, session } = play.log_in(&who).expect("she gets a user");
     assert_eq!((session.user.as_str(), session.authenticated), ("ada", who.authenticated.expect("it was told")));
     let opened = play.decide(&OpenSession { cookie }, "").0.expect("any node takes the cookie");
     assert_eq!(opened, session);
@@ -205,7 +205,7 @@ fn a_person_goes_there_and_comes_back() {
 }
 
 #[test]
-fn no_wrong_id_token_is_taken() {
+fn invalid_id_tokens_are_rejected() {
     let now = NOW.seconds();
     let wrong = [
         (json!({ "iss": "https://evil.example" }), "wrong issuer"),
@@ -227,53 +227,53 @@ fn no_wrong_id_token_is_taken() {
         (json!({ "sub": "eve" }), "userinfo subject"),
     ];
     for (other, why) in wrong {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         play.other = other.clone();
-        let fault = play.travel(REQUEST).expect_err("it is wrong").to_string();
+        let fault = play.run_flow(REQUEST).expect_err("it is wrong").to_string();
         assert!(fault.contains(why), "{other}: {fault}");
         assert_eq!(play.count(UpstreamIdentity::COLLECTION), 0);
         let told_early =
             play.calls.iter().any(|call| call.address.ends_with("/userinfo")) && !why.starts_with("userinfo");
         assert!(!told_early, "{other}: userinfo is asked only after the ID token held");
     }
-    let mut right = Play::new();
+    let mut right = Fixture::new();
     right.other = json!({ "aud": ["us & them", "others"], "azp": "us & them" });
-    right.travel(REQUEST).expect("the party is named");
+    right.run_flow(REQUEST).expect("the party is named");
 }
 
 #[test]
-fn no_unsigned_or_foreign_signature_is_taken() {
+fn unsigned_or_wrongly_signed_id_token_is_rejected() {
     for header in [json!({ "alg": "none" }), json!({ "alg": "HS256" }), json!({ "alg": "ES256", "crit": ["x"] })] {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         play.header = header.clone();
         assert!(
-            play.travel(REQUEST).expect_err("it is wrong").to_string().contains("supported algorithm"),
+            play.run_flow(REQUEST).expect_err("it is wrong").to_string().contains("supported algorithm"),
             "{header}"
         );
     }
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     play.header = json!({ "alg": "ES256", "kid": "unknown" });
-    assert!(play.travel(REQUEST).expect_err("no such key").to_string().contains("provider's keys"));
-    let mut play = Play::new();
+    assert!(play.run_flow(REQUEST).expect_err("no such key").to_string().contains("provider's keys"));
+    let mut play = Fixture::new();
     play.says.insert("/jwks", serde_json::from_str(&ForeignSigner::new(8).jwks()).expect("JSON"));
-    assert!(play.travel(REQUEST).expect_err("another key").to_string().contains("provider's keys"));
+    assert!(play.run_flow(REQUEST).expect_err("another key").to_string().contains("provider's keys"));
     // Unusable keys are skipped. Without a `kid`, every key of the right type is tried.
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     let (other, own) = (ForeignSigner::new(8).jwk(), play.key.jwk());
     play.says.insert("/jwks", json!({ "keys": [{ "kty": "XYZ" }, { "kty": "RSA", "n": "!", "e": 5 }, other, own] }));
-    play.travel(REQUEST).expect("one of them fits");
+    play.run_flow(REQUEST).expect("one of them fits");
 }
 
 #[test]
-fn keys_that_were_kept_are_read_anew_when_none_fits() {
-    let mut play = Play::new();
-    let (asked, cookie) = play.leave(REQUEST).expect("it is there");
+fn cached_keys_are_fetched_again_when_none_matches() {
+    let mut play = Fixture::new();
+    let (asked, cookie) = play.start(REQUEST).expect("it is there");
     let tokens = play.tokens(&asked["nonce"]).to_string();
     let answer = Form::parse(format!("code=c&state={}", asked["state"]).as_bytes()).expect("a query");
-    let question = ComeBack { upstream: "work".into(), answer, cookie: Some(cookie.into()) };
-    let mut known = Known::default();
+    let question = UpstreamCallback { upstream: "work".into(), answer, cookie: Some(cookie.into()) };
+    let mut known = WorkResults::default();
     let mut learn = |path: &str, text: String, is_new: bool| {
-        known.learn(Worked::Called { address: format!("{THERE}{path}"), text: Some(text.into()), is_new });
+        known.learn(WorkResult::Called { address: format!("{PROVIDER_URL}{path}"), text: Some(text.into()), is_new });
         let (state, now) = (&play.world.view, play.world.reading());
         question.decide(&Context { state, known: &known, now, crypto: &play.world.crypto })
     };
@@ -281,7 +281,7 @@ fn keys_that_were_kept_are_read_anew_when_none_fits() {
     drop(learn("/.well-known/openid-configuration", metadata, false));
     drop(learn("/token", tokens, true));
     let outcome = learn("/jwks", ForeignSigner::new(8).jwks(), false);
-    assert!(matches!(outcome, Outcome::Work(Work::Call(Call { anew: true, .. }))), "{outcome:?}");
+    assert!(matches!(outcome, Outcome::Work(Work::Call(UpstreamRequest { anew: true, .. }))), "{outcome:?}");
     let outcome = learn("/jwks", play.key.jwks(), true);
     assert!(matches!(outcome, Outcome::Work(Work::Call(call)) if call.address.ends_with("/userinfo")));
 }
@@ -298,25 +298,25 @@ fn another_issuer_ends_the_sign_in_before_the_redirect() {
         ("token_endpoint", "http://accounts.example/token", "does not use HTTPS"),
     ];
     for (field, value, why) in wrong {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         play.says.get_mut(address).expect("metadata")[field] = value.into();
-        assert!(play.leave(REQUEST).expect_err("it is wrong").to_string().contains(why));
+        assert!(play.start(REQUEST).expect_err("it is wrong").to_string().contains(why));
     }
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     play.says.remove(address);
-    assert_eq!(play.leave(REQUEST).expect_err("nobody answers"), UpstreamFault::Unreachable);
-    let question = LeaveFor { upstream: "other".into(), request: REQUEST.into(), ties: None };
+    assert_eq!(play.start(REQUEST).expect_err("nobody answers"), UpstreamFault::Unreachable);
+    let question = StartUpstreamSignIn { upstream: "other".into(), request: REQUEST.into(), ties: None };
     assert_eq!(play.decide(&question, "").0.expect_err("nobody has this name"), UpstreamFault::Unknown);
-    assert_eq!(play.leave("client_id=nobody").expect_err("no such app"), UpstreamFault::Damaged);
+    assert_eq!(play.start("client_id=nobody").expect_err("no such app"), UpstreamFault::Damaged);
 }
 
 #[test]
-fn nobody_comes_back_who_did_not_leave() {
-    let mut play = Play::new();
-    let (asked, cookie) = play.leave(REQUEST).expect("it is there");
+fn callback_without_a_started_sign_in_is_rejected() {
+    let mut play = Fixture::new();
+    let (asked, cookie) = play.start(REQUEST).expect("it is there");
     let (state, nonce) = (asked["state"].clone(), asked["nonce"].clone());
     play.calls.clear();
-    let foreign = play.leave(REQUEST).expect("another browser").1;
+    let foreign = play.start(REQUEST).expect("another browser").1;
     play.calls.clear();
     let good = format!("code=c&state={state}");
     for (query, cookie) in [
@@ -326,33 +326,33 @@ fn nobody_comes_back_who_did_not_leave() {
         (&good, Some(&foreign)),
         (&good, Some(&nonce)),
     ] {
-        let returned = play.come_back(query, cookie, &nonce);
+        let returned = play.callback(query, cookie, &nonce);
         assert_eq!((returned.who, returned.request), (Err(UpstreamFault::Stale), None), "{query}");
     }
     let query = format!("error=access_denied&state={state}");
-    assert_eq!(play.come_back(&query, Some(&cookie), &nonce).who, Err(UpstreamFault::Declined));
-    let returned = play.come_back(&format!("{good}&iss=https://evil.example"), Some(&cookie), &nonce);
+    assert_eq!(play.callback(&query, Some(&cookie), &nonce).who, Err(UpstreamFault::Declined));
+    let returned = play.callback(&format!("{good}&iss=https://evil.example"), Some(&cookie), &nonce);
     assert!(returned.who.expect_err("a mix-up").to_string().contains("iss parameter does not match"));
     assert!(play.calls.is_empty(), "nobody was asked for any of this");
     play.world.now = later_by(3601);
-    assert_eq!(play.come_back(&good, Some(&cookie), &nonce).who, Err(UpstreamFault::Stale));
+    assert_eq!(play.callback(&good, Some(&cookie), &nonce).who, Err(UpstreamFault::Stale));
 }
 
 #[test]
-fn any_node_takes_up_who_left_another() {
-    let mut play = Play::new();
-    let (asked, cookie) = play.leave(REQUEST).expect("it is there");
+fn any_node_handles_the_callback() {
+    let mut play = Fixture::new();
+    let (asked, cookie) = play.start(REQUEST).expect("it is there");
     let mut other = World::with(soft_crypto(7));
     other.view.config = play.world.view.config.clone();
     let here = std::mem::replace(&mut play.world, other);
     let back = format!("code=c&state={}", asked["state"]);
     assert_eq!(
-        play.come_back(&back, Some(&cookie), &asked["nonce"]).who,
+        play.callback(&back, Some(&cookie), &asked["nonce"]).who,
         Err(UpstreamFault::Stale),
         "a key is unknown"
     );
     play.world.view.token_keys.extend(here.view.token_keys);
-    play.come_back(&back, Some(&cookie), &asked["nonce"]).who.expect("it knows the key of the first node");
+    play.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("it knows the key of the first node");
 }
 
 #[test]
@@ -370,9 +370,9 @@ fn an_app_that_wants_a_fresh_sign_in_gets_one() {
         ("", Some(now - 7200), None),
     ];
     for (more, auth_time, refused) in cases {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         play.other = json!({ "auth_time": auth_time });
-        match (play.travel(&format!("{REQUEST}{more}")), refused) {
+        match (play.run_flow(&format!("{REQUEST}{more}")), refused) {
             (Ok(_), None) => {}
             (Err(fault), Some(why)) => assert!(fault.to_string().contains(why), "{more}: {fault}"),
             (outcome, _) => panic!("{more} {auth_time:?}: {outcome:?}"),
@@ -381,41 +381,44 @@ fn an_app_that_wants_a_fresh_sign_in_gets_one() {
 }
 
 #[test]
-fn a_name_never_makes_anybody_an_existing_user() {
-    let mut play = Play::new();
+fn upstream_account_cannot_take_over_user_with_same_name() {
+    let mut play = Fixture::new();
     play.world.put("ada", &Profile { email: Some("ada@example.org".into()), ..Profile::default() });
     play.world.put("ada", &Sub([7; 16]));
-    let who = vouched("1", json!({ "preferred_username": "ada", "email": "ada@example.org" }));
+    let who = identity("1", json!({ "preferred_username": "ada", "email": "ada@example.org" }));
     assert_eq!(play.log_in(&who).expect("a new user").session.user, "ada-2");
     assert_eq!(play.log_in(&who).expect("the same again").session.user, "ada-2");
     assert_eq!(
-        play.log_in(&vouched("2", json!({ "preferred_username": "ada" }))).expect("new").session.user,
+        play.log_in(&identity("2", json!({ "preferred_username": "ada" }))).expect("new").session.user,
         "ada-3"
     );
-    assert_eq!(play.log_in(&vouched("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
-    assert_eq!(play.log_in(&vouched("4", json!({ "preferred_username": " " }))).expect("new").session.user, "work");
+    assert_eq!(play.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
+    assert_eq!(play.log_in(&identity("4", json!({ "preferred_username": " " }))).expect("new").session.user, "work");
     // A new user gets no name that looks like another user's.
     for look_alike in ["ADA", "X@y.z"] {
-        let user =
-            play.log_in(&vouched(look_alike, json!({ "preferred_username": look_alike }))).expect("new").session.user;
+        let user = play
+            .log_in(&identity(look_alike, json!({ "preferred_username": look_alike })))
+            .expect("new")
+            .session
+            .user;
         assert_eq!(user, if look_alike == "ADA" { "ada-4" } else { "x-2" });
     }
     play.world.put("Root", &Sub([9; 16]));
     assert_eq!(
-        play.log_in(&vouched("6", json!({ "preferred_username": "Root" }))).expect("new").session.user,
+        play.log_in(&identity("6", json!({ "preferred_username": "Root" }))).expect("new").session.user,
         "root-2"
     );
     // A new user does not inherit the memberships that a former user left behind.
     play.world.put(&Membership::id("root", "admins"), &Membership::default());
-    let heir = vouched("5", json!({ "preferred_username": "root" }));
+    let heir = identity("5", json!({ "preferred_username": "root" }));
     assert_eq!(play.log_in(&heir).expect("new").session.user, "root-3");
     // A provider's account no longer leads to a login name that now belongs to another person.
     play.world.put("x", &Sub([8; 16]));
-    assert_eq!(play.log_in(&vouched("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
+    assert_eq!(play.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
 }
 
 #[test]
-fn an_address_is_the_login_name_of_nobody_but_its_owner() {
+fn email_address_becomes_login_name_only_for_its_owner() {
     let cases = [
         (true, json!({ "preferred_username": "boss@y.z" }), "boss"),
         (true, json!({ "preferred_username": "boss@y.z", "email": "m@y.z", "email_verified": true }), "m@y.z"),
@@ -426,48 +429,48 @@ fn an_address_is_the_login_name_of_nobody_but_its_owner() {
         (true, json!({ "preferred_username": "@y.z" }), "work"),
     ];
     for (trusts_email, claims, name) in cases {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         let upstreams = vec![Upstream { trusts_email, ..upstream() }];
         play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams, ..config() });
-        assert_eq!(play.log_in(&vouched("1", claims.clone())).expect("a new user").session.user, name, "{claims}");
+        assert_eq!(play.log_in(&identity("1", claims.clone())).expect("a new user").session.user, name, "{claims}");
     }
 }
 
 #[test]
-fn disabled_users_and_strangers_stay_out() {
-    let mut play = Play::new();
-    let who = vouched("1", json!({ "preferred_username": "ada" }));
+fn disabled_and_unknown_users_are_denied() {
+    let mut play = Fixture::new();
+    let who = identity("1", json!({ "preferred_username": "ada" }));
     play.log_in(&who).expect("a new user");
     play.world.put_value(status::USERS, "ada", status::denied());
     assert_eq!(play.log_in(&who).expect_err("she is disabled"), UpstreamFault::Disabled);
     let closed = Upstream { adds_users: false, ..upstream() };
     play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![closed], ..config() });
-    assert_eq!(play.log_in(&vouched("2", json!({}))).expect_err("nobody knows them"), UpstreamFault::Stranger);
+    assert_eq!(play.log_in(&identity("2", json!({}))).expect_err("nobody knows them"), UpstreamFault::Stranger);
     play.world.view.config = Arc::new(config());
     assert_eq!(play.log_in(&who).expect_err("the provider is gone"), UpstreamFault::Unknown);
 }
 
 #[test]
-fn a_second_factor_is_asked_for_whichever_way_somebody_comes() {
-    let mut play = Play::new();
-    let who = vouched("1", json!({ "preferred_username": "ada" }));
+fn second_factor_is_required_after_upstream_sign_in() {
+    let mut play = Fixture::new();
+    let who = identity("1", json!({ "preferred_username": "ada" }));
     let session = play.log_in(&who).expect("a new user").session;
     assert_eq!(session.amr, ["fed"]);
     play.world.put(
         "ada",
         &Authenticator { sub: session.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW, resets: None },
     );
-    assert!(matches!(play.decide(&LogInFromUpstream(who), "").0, Ok(Passed::Half(_))));
+    assert!(matches!(play.decide(&LogInFromUpstream(who), "").0, Ok(FirstFactorResult::Half(_))));
 }
 
 #[test]
-fn groups_follow_what_the_provider_says() {
-    let mut play = Play::new();
+fn groups_follow_the_providers_claims() {
+    let mut play = Fixture::new();
     for group in ["admins", "staff", "own"] {
         play.world.put(group, &Group::default());
     }
     let mut groups = |claims: Json| {
-        let user = play.log_in(&vouched("1", claims)).expect("she signs in").session.user;
+        let user = play.log_in(&identity("1", claims)).expect("she signs in").session.user;
         play.world.put(&Membership::id(&user, "own"), &Membership::default());
         play.world.view.groups_of(&user).map(str::to_owned).collect::<Vec<_>>()
     };
@@ -487,15 +490,15 @@ fn groups_follow_what_the_provider_says() {
 }
 
 #[test]
-fn a_group_that_is_missing_is_made_when_somebody_enters_it() {
-    let mut play = Play::new();
-    play.log_in(&vouched("1", json!({ "groups": ["all"] }))).expect("she signs in");
+fn missing_group_is_created_for_its_first_member() {
+    let mut play = Fixture::new();
+    play.log_in(&identity("1", json!({ "groups": ["all"] }))).expect("she signs in");
     assert_eq!(play.world.view.groups_of("work").collect::<Vec<_>>(), ["staff"]);
     assert!(play.world.view.get::<Group>("admins").is_none(), "nobody is in it");
 }
 
 #[test]
-fn an_address_is_verified_if_the_provider_says_so_in_any_way() {
+fn email_verified_is_accepted_in_each_representation() {
     for (said, is_verified) in [
         (json!(true), true),
         (json!("true"), true),
@@ -505,10 +508,10 @@ fn an_address_is_verified_if_the_provider_says_so_in_any_way() {
         (json!(1), false),
         (json!(null), false),
     ] {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         let trusting = Upstream { trusts_email: true, ..upstream() };
         play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![trusting], ..config() });
-        let who = vouched("1", json!({ "preferred_username": "ada", "email": "a@b.c", "email_verified": said }));
+        let who = identity("1", json!({ "preferred_username": "ada", "email": "a@b.c", "email_verified": said }));
         play.log_in(&who).expect("a new user");
         let profile = play.world.view.get::<Profile>("ada").expect("a profile");
         assert_eq!(profile.email_verified, Some(is_verified), "{said}");
@@ -518,11 +521,11 @@ fn an_address_is_verified_if_the_provider_says_so_in_any_way() {
 const METADATA: &str = "/.well-known/openid-configuration";
 
 #[test]
-fn a_provider_without_userinfo_says_all_in_the_id_token() {
-    let mut play = Play::new();
+fn provider_without_userinfo_uses_id_token_claims() {
+    let mut play = Fixture::new();
     play.says.get_mut(METADATA).expect("metadata").as_object_mut().expect("an object").remove("userinfo_endpoint");
     play.other = json!({ "name": "Ada of the token" });
-    let who = play.travel(REQUEST).expect("the ID token is true");
+    let who = play.run_flow(REQUEST).expect("the ID token is true");
     assert_eq!(who.claims["name"], "Ada of the token");
     assert!(!play.calls.iter().any(|call| call.address.ends_with("/userinfo")));
 }
@@ -532,15 +535,15 @@ fn several_prompt_values_are_sent_only_to_a_provider_that_lists_them() {
     for (supported, expected) in
         [(json!(null), "login"), (json!(["login", "select_account"]), "login select_account")]
     {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         play.says.get_mut(METADATA).expect("metadata")["prompt_values_supported"] = supported;
-        let query = play.leave(&format!("{REQUEST}&prompt=select_account+login")).expect("a redirect").0;
+        let query = play.start(&format!("{REQUEST}&prompt=select_account+login")).expect("a redirect").0;
         assert_eq!(query["prompt"], expected);
     }
 }
 
 #[test]
-fn a_provider_that_signs_nobody_in_anew_is_not_asked_to() {
+fn prompt_login_is_omitted_if_unsupported() {
     let now = NOW.seconds();
     let own = "to=/ui/account";
     let cases = [
@@ -552,13 +555,13 @@ fn a_provider_that_signs_nobody_in_anew_is_not_asked_to() {
         (REQUEST.to_owned(), None, None),
     ];
     for (request, auth_time, refused) in cases {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         play.says.get_mut(METADATA).expect("metadata")["prompt_values_supported"] = json!(["none", "select_account"]);
         play.other = json!({ "auth_time": auth_time });
-        let asked = play.leave(&request).expect("it is there").0;
+        let asked = play.start(&request).expect("it is there").0;
         let wants_login = request == own || request.contains("prompt=login");
         assert_eq!(asked.get("prompt").map(String::as_str), wants_login.then_some("select_account"), "{request}");
-        match (play.travel(&request), refused) {
+        match (play.run_flow(&request), refused) {
             (Ok(who), None) => {
                 let session = play.log_in(&who).expect("a user").session;
                 let may_change = session.may_change(&play.world.view, play.world.now);
@@ -575,42 +578,42 @@ fn a_provider_that_signs_nobody_in_anew_is_not_asked_to() {
 }
 
 #[test]
-fn a_long_request_stays_with_the_browser_so_that_the_address_is_short() {
+fn long_request_is_stored_in_cookie_to_keep_url_short() {
     for (length, is_short) in [(0, true), (100, true), (900, true), (2_000, true), (4_000, false)] {
-        let mut play = Play::new();
+        let mut play = Fixture::new();
         let request = format!("{REQUEST}&more={}", "r".repeat(length));
-        let question = LeaveFor { upstream: "work".into(), request: request.clone(), ties: None };
+        let question = StartUpstreamSignIn { upstream: "work".into(), request: request.clone(), ties: None };
         let Ok(left) = play.decide(&question, "").0 else { panic!("{length}: it is there") };
         assert_eq!(left.address.len() <= 1_500, is_short, "{length}: {}", left.address.len());
         assert!(left.cookie.len() < 3_900, "{length}: browsers keep no more");
-        play.travel(&request).expect("the whole way");
+        play.run_flow(&request).expect("the whole way");
     }
     // The sign-in cookie is valid only with its own `state`.
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     let long = format!("{REQUEST}&more={}", "r".repeat(900));
-    let (asked, cookie) = play.leave(&long).expect("it is there");
-    let (other, _) = play.leave(&long).expect("it is there");
+    let (asked, cookie) = play.start(&long).expect("it is there");
+    let (other, _) = play.start(&long).expect("it is there");
     assert!(cookie.contains('.') && asked["state"].len() == 43);
     for state in [other["state"].as_str(), "", "x"] {
-        let returned = play.come_back(&format!("code=c&state={state}"), Some(&cookie), &asked["nonce"]);
+        let returned = play.callback(&format!("code=c&state={state}"), Some(&cookie), &asked["nonce"]);
         assert_eq!(returned.who, Err(UpstreamFault::Stale));
     }
 }
 
 #[test]
-fn an_account_is_tied_to_whoever_is_signed_in_and_to_nobody_else_afterwards() {
-    let mut play = Play::new();
-    let tom = play.log_in(&vouched("tom", json!({ "preferred_username": "tom" }))).expect("a user").session;
-    let eva = play.log_in(&vouched("eva", json!({ "preferred_username": "eva" }))).expect("a user").session;
-    let second = vouched("tom-2", json!({}));
-    let tie = |play: &mut Play, session| {
-        let (answer, changes) = play.decide(&TieUpstream { who: second.clone(), session }, "");
-        play.carry_out(changes);
+fn account_is_linked_only_to_the_signed_in_user() {
+    let mut play = Fixture::new();
+    let tom = play.log_in(&identity("tom", json!({ "preferred_username": "tom" }))).expect("a user").session;
+    let eva = play.log_in(&identity("eva", json!({ "preferred_username": "eva" }))).expect("a user").session;
+    let second = identity("tom-2", json!({}));
+    let tie = |play: &mut Fixture, session| {
+        let (answer, changes) = play.decide(&LinkUpstream { who: second.clone(), session }, "");
+        play.apply(changes);
         answer
     };
-    let leave = |play: &mut Play| {
+    let leave = |play: &mut Fixture| {
         let (upstream, request) = ("work".to_owned(), String::new());
-        play.decide(&LeaveFor { upstream, request, ties: Some(tom.clone()) }, "").0.map(drop)
+        play.decide(&StartUpstreamSignIn { upstream, request, ties: Some(tom.clone()) }, "").0.map(drop)
     };
     leave(&mut play).expect("he signed in just now");
     play.world.now = later_by(301);
@@ -632,20 +635,20 @@ fn a_sign_in_without_auth_time_is_fresh_only_after_prompt_login() {
         ("to=/ui/account".to_owned(), true),
     ];
     for (request, is_fresh) in cases {
-        let mut play = Play::new();
-        let who = play.travel(&request).expect("a valid sign-in");
+        let mut play = Fixture::new();
+        let who = play.run_flow(&request).expect("a valid sign-in");
         let session = play.log_in(&who).expect("a user").session;
         assert_eq!(session.may_change(&play.world.view, play.world.now), is_fresh, "{request}");
-        assert_eq!(session.may_empower(&play.world.view, play.world.now), is_fresh, "{request}");
+        assert_eq!(session.may_grant_privileges(&play.world.view, play.world.now), is_fresh, "{request}");
     }
 }
 
 #[test]
 fn a_silent_sign_in_under_a_fast_clock_is_invalid_after_the_correction() {
-    let mut play = Play::new();
+    let mut play = Fixture::new();
     play.world.now.0 += 3_600_000;
-    let who = play.travel(REQUEST).expect("a valid sign-in");
-    let LoggedIn { cookie, session } = play.log_in(&who).expect("a user");
+    let who = play.run_flow(REQUEST).expect("a valid sign-in");
+    let IssuedSession { cookie, session } = play.log_in(&who).expect("a user");
     let open = OpenSession { cookie };
     assert!(play.decide(&open, "").0.is_ok());
     play.world.now = session.authenticated;
@@ -654,16 +657,16 @@ fn a_silent_sign_in_under_a_fast_clock_is_invalid_after_the_correction() {
 
 #[test]
 fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
-    let mut play = Play::new();
-    let who = play.travel(REQUEST).expect("a valid sign-in");
+    let mut play = Fixture::new();
+    let who = play.run_flow(REQUEST).expect("a valid sign-in");
     let first = play.log_in(&who).expect("a user").session;
     play.world.put(
         "ada",
         &Authenticator { sub: first.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW, resets: None },
     );
     let cookie = play.decide(&TrustBrowser { user: "ada".into() }, "").0.expect("a cookie");
-    let Ok(Passed::Half(ticket)) = play.decide(&LogInFromUpstream(who), "").0 else { panic!("no ticket") };
-    let question = ShowSecondFactor { ticket: ticket.0, proof: FactorProof::TrustedBrowser(cookie) };
+    let Ok(FirstFactorResult::Half(ticket)) = play.decide(&LogInFromUpstream(who), "").0 else { panic!("no ticket") };
+    let question = VerifySecondFactor { ticket: ticket.0, proof: FactorProof::TrustedBrowser(cookie) };
     let cookie = play.decide(&question, "").0.expect("the browser is trusted").cookie;
     let session = play.decide(&OpenSession { cookie }, "").0.expect("a session");
     assert_eq!(session.authenticated, first.authenticated);
@@ -675,8 +678,11 @@ fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
 fn mutants_that_count_a_silent_sign_in_as_fresh_are_caught() {
     use symbolon_core::mutants::Mutant;
 
-    use crate::common::noticed::notices;
+    use crate::common::noticed::assert_catches;
 
-    notices(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_fresh_only_after_prompt_login);
-    notices(Mutant::TrustedBrowserRenewsAuthTime, a_trusted_browser_keeps_the_authentication_time_of_the_provider);
+    assert_catches(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_fresh_only_after_prompt_login);
+    assert_catches(
+        Mutant::TrustedBrowserRenewsAuthTime,
+        a_trusted_browser_keeps_the_authentication_time_of_the_provider,
+    );
 }

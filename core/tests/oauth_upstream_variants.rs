@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::ask::{Call, Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::{MAX_GITHUB_PAGES, Upstream, UpstreamAuthMethod, UpstreamProtocol};
-use symbolon_core::login::{UpstreamFault, Vouched};
-use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+use symbolon_core::login::{ExternalIdentity, UpstreamFault};
+use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
+use symbolon_core::request::{Context, Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::{NOW, World, client};
 
-const THERE: &str = "https://accounts.example";
+const PROVIDER_URL: &str = "https://accounts.example";
 
 type Pairs = BTreeMap<String, String>;
 
@@ -33,13 +33,13 @@ struct Provider {
     callback: Vec<(&'static str, String)>,
     /// The parameters of the last authorization request.
     authorization: Pairs,
-    calls: Vec<Call>,
+    calls: Vec<UpstreamRequest>,
 }
 
 fn openid() -> Upstream {
     Upstream {
         name: "work".into(),
-        issuer: THERE.into(),
+        issuer: PROVIDER_URL.into(),
         client_id: "us".into(),
         client_secret: "a+b".to_owned().into(),
         groups_claim: "groups".into(),
@@ -50,9 +50,9 @@ fn openid() -> Upstream {
 fn oauth2() -> Upstream {
     Upstream {
         protocol: UpstreamProtocol::OAuth2,
-        authorization_endpoint: format!("{THERE}/authorize"),
-        token_endpoint: format!("{THERE}/token"),
-        userinfo_endpoint: format!("{THERE}/userinfo"),
+        authorization_endpoint: format!("{PROVIDER_URL}/authorize"),
+        token_endpoint: format!("{PROVIDER_URL}/token"),
+        userinfo_endpoint: format!("{PROVIDER_URL}/userinfo"),
         claims: pairs(&[("sub", "data.id"), ("name", "data.title")]),
         ..openid()
     }
@@ -81,9 +81,9 @@ fn merged(mut base: Json, more: &Json) -> Json {
 impl Provider {
     fn new(upstream: Upstream) -> Provider {
         let metadata = json!({
-            "issuer": upstream.issuer, "authorization_endpoint": format!("{THERE}/authorize"),
-            "token_endpoint": format!("{THERE}/token"), "userinfo_endpoint": format!("{THERE}/userinfo"),
-            "jwks_uri": format!("{THERE}/jwks"),
+            "issuer": upstream.issuer, "authorization_endpoint": format!("{PROVIDER_URL}/authorize"),
+            "token_endpoint": format!("{PROVIDER_URL}/token"), "userinfo_endpoint": format!("{PROVIDER_URL}/userinfo"),
+            "jwks_uri": format!("{PROVIDER_URL}/jwks"),
         });
         let mut provider = Provider {
             upstream,
@@ -110,7 +110,7 @@ impl Provider {
     }
 
     fn userinfo(&mut self, response: impl ToString) {
-        self.responses.insert(format!("{THERE}/userinfo"), response.to_string());
+        self.responses.insert(format!("{PROVIDER_URL}/userinfo"), response.to_string());
     }
 
     fn list(&mut self, api: &str, list: &str, items: &[Json]) {
@@ -119,7 +119,7 @@ impl Provider {
         }
     }
 
-    fn respond(&self, call: &Call) -> Option<String> {
+    fn respond(&self, call: &UpstreamRequest) -> Option<String> {
         let now = NOW.seconds();
         match self.responses.get(&call.address) {
             Some(response) => Some(response.clone()),
@@ -140,7 +140,7 @@ impl Provider {
     }
 
     fn decide<Q: Question>(&mut self, world: &World, question: &Q) -> Q::Answer {
-        let mut known = Known::default();
+        let mut known = WorkResults::default();
         loop {
             let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
             match question.decide(&on) {
@@ -148,7 +148,7 @@ impl Provider {
                 Outcome::Work(Work::Call(call)) => {
                     assert!(known.called(&call.address).is_none(), "{} is called twice", call.address);
                     let (address, text) = (call.address.clone(), self.respond(&call).map(Arc::from));
-                    known.learn(Worked::Called { address, text, is_new: true });
+                    known.learn(WorkResult::Called { address, text, is_new: true });
                     self.calls.push(call);
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
@@ -156,19 +156,19 @@ impl Provider {
         }
     }
 
-    fn sign_in(&mut self) -> Result<Vouched, UpstreamFault> {
+    fn sign_in(&mut self) -> Result<ExternalIdentity, UpstreamFault> {
         let mut world = World::new();
         Arc::make_mut(&mut world.view.config).upstreams = vec![self.upstream.clone()];
         let (redirect_uris, grants) = (strings(&["https://app.example/"]), ["authorization_code".to_owned()].into());
         world.register("web", Client { redirect_uris, grants, ..client(ClientAuthMethod::SecretBasic, &[]) });
-        let leave = LeaveFor { upstream: "work".into(), request: self.request.clone(), ties: None };
+        let leave = StartUpstreamSignIn { upstream: "work".into(), request: self.request.clone(), ties: None };
         let left = self.decide(&world, &leave)?;
         self.authorization =
             serde_urlencoded::from_str(left.address.split_once('?').expect("a query").1).expect("pairs");
         let mut callback = vec![("code", "c".to_owned()), ("state", self.authorization["state"].clone())];
         callback.extend(self.callback.clone());
         let answer = Form::parse(serde_urlencoded::to_string(callback).expect("pairs").as_bytes()).expect("a form");
-        self.decide(&world, &ComeBack { upstream: "work".into(), answer, cookie: Some(left.cookie) }).who
+        self.decide(&world, &UpstreamCallback { upstream: "work".into(), answer, cookie: Some(left.cookie) }).who
     }
 
     /// The token request's form, and whether the request has an `Authorization` header.
@@ -181,7 +181,7 @@ impl Provider {
     }
 }
 
-fn is_untrue(outcome: &Result<Vouched, UpstreamFault>) -> bool {
+fn is_invalid(outcome: &Result<ExternalIdentity, UpstreamFault>) -> bool {
     matches!(outcome, Err(UpstreamFault::Untrue(_)))
 }
 
@@ -235,7 +235,7 @@ fn nonce_may_be_missing_by_option_but_never_wrong() {
     for (nonce, allows_missing_nonce, is_accepted) in cases {
         let mut provider = Provider::new(Upstream { allows_missing_nonce, ..openid() });
         provider.id_token = json!({ "nonce": nonce });
-        assert_eq!(is_untrue(&provider.sign_in()), !is_accepted, "{nonce} {allows_missing_nonce}");
+        assert_eq!(is_invalid(&provider.sign_in()), !is_accepted, "{nonce} {allows_missing_nonce}");
     }
 }
 
@@ -275,7 +275,7 @@ fn signed_userinfo_must_be_from_the_provider_for_this_client_and_user() {
     ];
     for (key, algorithm, other, is_accepted) in cases {
         let mut provider = Provider::new(openid());
-        let claims = merged(json!({ "iss": THERE, "aud": "us", "sub": "ada", "name": "Ada" }), &other);
+        let claims = merged(json!({ "iss": PROVIDER_URL, "aud": "us", "sub": "ada", "name": "Ada" }), &other);
         provider.userinfo(ForeignSigner::new(key).sign(&json!({ "alg": algorithm }), &claims) + "\n");
         let name = provider.sign_in().ok().map(|who| who.claims["name"].clone());
         assert_eq!(name, is_accepted.then(|| json!("Ada")), "{key} {algorithm} {other}");
@@ -307,7 +307,8 @@ fn email_verified_does_not_carry_over_to_another_address() {
 fn only_display_names_are_read_from_apples_user_parameter() {
     let user = json!({ "name": { "firstName": "Ada", "lastName": "King" }, "email": "boss@example.org" }).to_string();
     let apple = "https://appleid.apple.com";
-    for (issuer, user, name) in [(apple, &*user, Some(json!("Ada King"))), (apple, "[", None), (THERE, &*user, None)]
+    for (issuer, user, name) in
+        [(apple, &*user, Some(json!("Ada King"))), (apple, "[", None), (PROVIDER_URL, &*user, None)]
     {
         let mut provider = Provider::new(Upstream { issuer: issuer.into(), uses_form_post: true, ..openid() });
         provider.callback = vec![("user", user.to_owned())];
@@ -341,7 +342,9 @@ fn plain_oauth2_requires_an_exact_user_id() {
 fn plain_oauth2_never_proves_a_fresh_sign_in() {
     let app = "client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2F&response_type=code&scope=openid\
                &code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM&code_challenge_method=S256";
-    for mut provider in [Provider::new(oauth2()), Provider::github(github(THERE), &format!("{THERE}/api/v3"))] {
+    for mut provider in
+        [Provider::new(oauth2()), Provider::github(github(PROVIDER_URL), &format!("{PROVIDER_URL}/api/v3"))]
+    {
         provider.userinfo(json!({ "data": { "id": 1 }, "auth_time": NOW.seconds() }));
         for request in [app, "to=/ui/account"] {
             provider.request = request.to_owned();
@@ -366,7 +369,7 @@ fn plain_oauth2_accepts_form_encoded_tokens_and_byte_order_marks() {
     ];
     for (response, is_accepted) in cases {
         let mut provider = Provider::new(oauth2());
-        provider.responses.insert(format!("{THERE}/token"), response.to_owned());
+        provider.responses.insert(format!("{PROVIDER_URL}/token"), response.to_owned());
         provider.userinfo(format!("\u{feff}{}", json!({ "data": { "id": 1 } })));
         assert_eq!(provider.sign_in().is_ok(), is_accepted, "{response}");
         let bearer = provider.calls.get(1).and_then(|call| call.authorization.as_ref());
@@ -379,7 +382,9 @@ fn openid_metadata_and_keys_may_start_with_a_byte_order_mark() {
     let mut provider = Provider::new(openid());
     let documents =
         [(".well-known/openid-configuration", provider.metadata.to_string()), ("jwks", provider.key.jwks())];
-    provider.responses.extend(documents.map(|(path, text)| (format!("{THERE}/{path}"), format!("\u{feff}{text}"))));
+    provider
+        .responses
+        .extend(documents.map(|(path, text)| (format!("{PROVIDER_URL}/{path}"), format!("\u{feff}{text}"))));
     provider.sign_in().expect("a valid sign-in");
 }
 
@@ -387,7 +392,7 @@ fn openid_metadata_and_keys_may_start_with_a_byte_order_mark() {
 fn token_error_with_status_200_ends_the_sign_in() {
     let mut provider = Provider::new(oauth2());
     let response = json!({ "error": "bad_verification_code", "access_token": "at" });
-    provider.responses.insert(format!("{THERE}/token"), response.to_string());
+    provider.responses.insert(format!("{PROVIDER_URL}/token"), response.to_string());
     assert_eq!(provider.sign_in(), Err(UpstreamFault::Unreachable));
     assert_eq!(provider.calls.len(), 1);
 }
@@ -405,17 +410,17 @@ fn github_hosts_have_their_own_api_and_issuer() {
         assert_eq!(provider.sign_in().expect("a valid sign-in").subject, "7");
         assert_eq!(provider.calls[0].address, format!("{base_url}/login/oauth/access_token"));
         assert_eq!((provider.authorization["scope"].as_str(), provider.calls.len()), ("user:email", 3));
-        provider.callback = vec![("iss", THERE.to_owned())];
-        assert!(is_untrue(&provider.sign_in()), "{base_url}");
+        provider.callback = vec![("iss", PROVIDER_URL.to_owned())];
+        assert!(is_invalid(&provider.sign_in()), "{base_url}");
     }
 }
 
 #[test]
 fn github_address_must_be_primary_and_verified() {
-    let api = format!("{THERE}/api/v3");
+    let api = format!("{PROVIDER_URL}/api/v3");
     let email = |email: &str, primary: bool, verified: bool| json!({ "email": email, "primary": primary, "verified": verified });
     for (is_verified, expected) in [(true, json!("primary@x")), (false, Json::Null)] {
-        let mut provider = Provider::github(github(THERE), &api);
+        let mut provider = Provider::github(github(PROVIDER_URL), &api);
         provider.list(&api, "emails", &[email("other@x", false, true), email("primary@x", true, is_verified)]);
         let who = provider.sign_in().expect("a valid sign-in");
         assert_eq!((&who.claims["email"], &who.claims["email_verified"]), (&expected, &json!(is_verified)));
@@ -424,8 +429,8 @@ fn github_address_must_be_primary_and_verified() {
 
 #[test]
 fn github_lists_are_read_completely_or_the_sign_in_fails() {
-    let api = format!("{THERE}/api/v3");
-    let upstream = Upstream { groups: pairs(&[("acme/t0", "staff")]), ..github(THERE) };
+    let api = format!("{PROVIDER_URL}/api/v3");
+    let upstream = Upstream { groups: pairs(&[("acme/t0", "staff")]), ..github(PROVIDER_URL) };
     let limit = 100 * MAX_GITHUB_PAGES;
     for count in [0, 100, 101, limit - 1, limit] {
         let mut provider = Provider::github(upstream.clone(), &api);

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::Register;
-use symbolon_core::ask::{Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::Registration;
-use symbolon_core::oauth::{Authorization, IssueToken, KeyProof, TokenReply};
+use symbolon_core::oauth::{Authorization, DpopProof, IssueToken, TokenReply};
+use symbolon_core::request::{Context, Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};
 use symbolon_core::uri::{are_equivalent, encode};
 
@@ -130,7 +130,7 @@ fn equivalent_resources_get_the_registered_audience() {
             }
         }
         let resource = format!("&resource={}", encode(received));
-        let (name, value) = flow.back(&flow.query(&resource), true).swap_remove(0);
+        let (name, value) = flow.redirect_params(&flow.query(&resource), true).swap_remove(0);
         if *is_equivalent {
             let reply = flow.redeem(&value, &resource).expect(received);
             assert_eq!(claims(&reply.access_token)["aud"], *registered);
@@ -212,7 +212,7 @@ fn dpop_targets_are_normalized() {
         ("https://user@id.example/token", false, None),
         ("https://id.example/a%2F../token", false, None),
     ] {
-        let proof = KeyProof::new(key.proof(&world, ("POST", "/token"), None, json!({ "htu": htu })));
+        let proof = DpopProof::new(key.proof(&world, ("POST", "/token"), None, json!({ "htu": htu })));
         let request = present(&basic("app", SECRET), "grant_type=client_credentials").with_proof(Some(proof));
         let reply = token(&world, &IssueToken(request));
         assert_eq!(reply.is_ok(), is_accepted, "{htu}");
@@ -230,7 +230,7 @@ fn sector_lists_must_contain_identical_redirect_uris() {
         let register = |listed: &str| {
             let Outcome::Work(Work::Fetch { address, .. }) = world.decide(&question) else { panic!("{uri}") };
             let text = Some(json!([listed]).to_string().into());
-            let known = Known::from(vec![Worked::Fetched { address, text, is_fresh: true }]);
+            let known = WorkResults::from(vec![WorkResult::Fetched { address, text, is_fresh: true }]);
             let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
             let Outcome::Done { answer, .. } = question.decide(&on) else { panic!("the list was fetched") };
             answer

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Change, Context, Decision, Known, Refusal};
 use symbolon_core::config::Config;
 use symbolon_core::login::session;
 use symbolon_core::replica::Table;
+use symbolon_core::request::{Actor, Change, Context, Decision, Refusal, WorkResults};
 use symbolon_core::state::{Capability, OffboardingSchedule, Sub, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 use symbolon_core::time::Wall;
@@ -120,9 +120,9 @@ fn outvoted_clock_offboards_no_user() {
 fn session_is_rejected_from_the_scheduled_time_without_a_write() {
     let cluster = scheduled(1);
     let node = &cluster.nodes[0];
-    let on = Context { state: &node.view, known: &Known::default(), now: cluster.now(0), crypto: &node.crypto };
+    let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
     let schedule = node.view.offboarding_schedule("eva").unwrap();
-    let eva = Principal::Session(session::seal(&on, "eva", schedule.sub, &["pwd"]).unwrap().1.into());
+    let eva = Principal::Session(session::issue(&on, "eva", schedule.sub, &["pwd"]).unwrap().1.into());
     let accepted = [schedule.at.0 - 1, schedule.at.0].map(|ms| eva.require(&node.view, Wall(ms), &[]).is_ok());
     assert_eq!(accepted, [true, false]);
 }
@@ -188,7 +188,7 @@ fn due_or_completed_offboarding_cannot_be_canceled_or_postponed() {
     for (wall, is_accepted) in [(Wall(due.0 - 1), true), (due, false)] {
         let mut now = cluster.now(0);
         now.wall = wall;
-        let on = Context { state: &node.view, known: &Known::default(), now, crypto: &node.crypto };
+        let on = Context { state: &node.view, known: &WorkResults::default(), now, crypto: &node.crypto };
         assert_eq!([cancel().judge(&on).is_ok(), postpone.judge(&on).is_ok()], [is_accepted; 2]);
     }
     cluster.run_ms(70_000);

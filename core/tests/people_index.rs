@@ -1,6 +1,6 @@
-//! Tests of the index of people: a search finds the same people as a full scan, and reads little.
+//! Tests that a search with the user index finds the same users as a full scan, and reads few profiles.
 
-use symbolon_core::state::{Group, Membership, PeopleIndex, PeopleSlice, Profile, Sub};
+use symbolon_core::state::{Group, Membership, Profile, Sub, UserIndex, UserRange};
 
 use crate::oauth_fixture::*;
 
@@ -24,28 +24,28 @@ const SEARCHES: [(&str, &str); 14] = [
     ("", "nobody"),
 ];
 
-struct People {
+struct Fixture {
     world: World,
     drawn: u64,
 }
 
-impl People {
-    fn new() -> People {
+impl Fixture {
+    fn new() -> Fixture {
         let mut world = World::new();
         GROUPS.iter().for_each(|group| world.put(group, &Group::default()));
-        People { world, drawn: 1 }
+        Fixture { world, drawn: 1 }
     }
 
-    fn draw(&mut self, below: usize) -> usize {
+    fn random_below(&mut self, below: usize) -> usize {
         self.drawn = self.drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.drawn >> 33) as usize % below
     }
 
-    /// Adds a person, or renames an existing one.
+    /// Adds a user, or renames an existing one.
     fn put(&mut self, number: usize) {
         let login_name =
             if number.is_multiple_of(7) { format!("Person {number}") } else { format!("person-{number:07}") };
-        let (first, last) = (FIRST[self.draw(FIRST.len())], LAST[self.draw(LAST.len())]);
+        let (first, last) = (FIRST[self.random_below(FIRST.len())], LAST[self.random_below(LAST.len())]);
         let name = Some(format!("{first} {last} {}", number % 100));
         let email = Some(format!("{}.{number}@example.org", first.to_lowercase().replace(' ', ".")));
         self.world.put(&login_name, &Profile { name, email, ..Profile::default() });
@@ -53,7 +53,7 @@ impl People {
             self.world.put(&login_name, &Sub::random([number as u8; 16]));
         }
         // The board is small.
-        let group = GROUPS[if number.is_multiple_of(200) { 0 } else { 1 + self.draw(2) }];
+        let group = GROUPS[if number.is_multiple_of(200) { 0 } else { 1 + self.random_below(2) }];
         self.world.put(&Membership::id(&login_name, group), &Membership::default());
     }
 
@@ -72,27 +72,27 @@ impl People {
         }
     }
 
-    /// The people that a search finds in these ranges of the list.
-    fn find(&self, (typed, group): (&str, &str), parts: &[PeopleSlice]) -> Vec<&str> {
+    /// The users that a search finds in these ranges.
+    fn find(&self, (typed, group): (&str, &str), parts: &[UserRange]) -> Vec<&str> {
         let view = &self.world.view;
-        let in_part = |part: &PeopleSlice| -> Vec<&str> {
+        let in_part = |part: &UserRange| -> Vec<&str> {
             match group {
-                "" => view.users_called(typed, part).collect(),
-                group => view.members_of(group, part).filter(|user| view.answers_to(user, typed)).collect(),
+                "" => view.users_matching(typed, part).collect(),
+                group => view.members_of(group, part).filter(|user| view.user_matches(user, typed)).collect(),
             }
         };
         parts.iter().flat_map(in_part).collect()
     }
 
-    fn agrees(&self, index: &mut PeopleIndex) {
-        index.keep_up(&self.world.view);
+    fn assert_matches(&self, index: &mut UserIndex) {
+        index.update(&self.world.view);
         for (typed, group) in SEARCHES {
             for after in ["", "Person 70", "person-0000300", "zz"] {
-                let parts = index.worth_reading(typed, group, after);
+                let parts = index.candidate_ranges(typed, group, after);
                 let found = self.find((typed, group), &parts);
                 assert_eq!(
                     found,
-                    self.find((typed, group), &[PeopleSlice::after(after)]),
+                    self.find((typed, group), &[UserRange::after(after)]),
                     "{typed:?} {group:?} {after:?}"
                 );
             }
@@ -102,34 +102,34 @@ impl People {
 }
 
 #[test]
-fn a_search_by_the_index_finds_everybody_whatever_changes() {
-    let mut people = People::new();
-    let mut index = PeopleIndex::of(&people.world.view);
-    people.agrees(&mut index);
+fn indexed_search_matches_full_scan_after_changes() {
+    let mut people = Fixture::new();
+    let mut index = UserIndex::of(&people.world.view);
+    people.assert_matches(&mut index);
     for round in 0..12 {
         for _ in 0..100 {
-            let number = people.draw(1200);
-            if people.draw(3) == 0 { people.delete(number) } else { people.put(number) }
+            let number = people.random_below(1200);
+            if people.random_below(3) == 0 { people.delete(number) } else { people.put(number) }
         }
         if round % 3 == 2 {
             let all = people.world.view.cells.vector().clone();
             assert!(!people.world.view.cells.drop_empty(&[&all]).is_empty(), "who was deleted is forgotten");
         }
-        people.agrees(&mut index);
-        people.agrees(&mut PeopleIndex::of(&people.world.view));
+        people.assert_matches(&mut index);
+        people.assert_matches(&mut UserIndex::of(&people.world.view));
     }
 }
 
 #[test]
-fn whoever_looks_for_a_rare_name_reads_few_profiles() {
-    let mut people = People::new();
+fn search_for_a_rare_name_reads_few_profiles() {
+    let mut people = Fixture::new();
     (1..3000).for_each(|number| people.put(number));
-    let mut index = PeopleIndex::of(&people.world.view);
+    let mut index = UserIndex::of(&people.world.view);
     let name = Some("Ada Lovelace".to_owned());
     people.world.put("person-0001234", &Profile { name, ..Profile::default() });
-    index.keep_up(&people.world.view);
+    index.update(&people.world.view);
     for (search, found) in [(("lovel", ""), 1), (("nobody at all", ""), 0), (("", "board"), 14)] {
-        let parts = index.worth_reading(search.0, search.1, "");
+        let parts = index.candidate_ranges(search.0, search.1, "");
         assert_eq!(people.find(search, &parts).len(), found, "{search:?}");
         let read = people.find(("", ""), &parts).len();
         assert!(read <= 40 * (found + 2), "{search:?}: {read} of 3000 profiles");

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
-use symbolon_core::admin::{AddUser, EditClient, EditGroup, Password, ResetFactors, SetMembership, SetPolicies, Why};
-use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::admin::{
+    AddUser, EditClient, EditGroup, ExplainAccess, Password, ResetFactors, SetMembership, SetPolicies,
+};
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Without};
 use symbolon_core::login::*;
-use symbolon_core::state::{Capability, ClusterPolicies, DenialReason, Enrolment, Member};
+use symbolon_core::request::{Actor, Refusal};
+use symbolon_core::state::{Capability, ClusterPolicies, CollectionValue, DenialReason, Enrolment};
 
 use crate::common::cluster::Cluster;
 use crate::software_key::SoftwareKey;
@@ -30,14 +32,14 @@ fn cluster() -> Cluster {
     cluster
 }
 
-fn try_set(cluster: &mut Cluster, place: usize, values: Value) -> Result<(), Refusal> {
-    let result = cluster.ask(place, SetPolicies { values, replaces: false, author: None });
+fn try_set(cluster: &mut Cluster, index: usize, values: Value) -> Result<(), Refusal> {
+    let result = cluster.ask(index, SetPolicies { values, replaces: false, author: None });
     cluster.run_ms(2_000);
     result
 }
 
-fn set(cluster: &mut Cluster, place: usize, values: Value) {
-    try_set(cluster, place, values).expect("valid policies");
+fn set(cluster: &mut Cluster, index: usize, values: Value) {
+    try_set(cluster, index, values).expect("valid policies");
 }
 
 fn everyone(grace_days: u32) -> Cluster {
@@ -52,12 +54,14 @@ fn heal(cluster: &mut Cluster) {
     cluster.assert_converged();
 }
 
-fn log_in(cluster: &mut Cluster, place: usize) -> Passed {
-    cluster.ask(place, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() }).expect("her password")
+fn log_in(cluster: &mut Cluster, index: usize) -> FirstFactorResult {
+    cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() }).expect("her password")
 }
 
-fn proof(cluster: &mut Cluster, place: usize, link: Option<&Link>) -> EnrolmentProof {
-    let Passed::Half(Ticket(ticket)) = log_in(cluster, place) else { panic!("the password alone opened a session") };
+fn proof(cluster: &mut Cluster, index: usize, link: Option<&Link>) -> EnrolmentProof {
+    let FirstFactorResult::Half(Ticket(ticket)) = log_in(cluster, index) else {
+        panic!("the password alone opened a session")
+    };
     EnrolmentProof { ticket, link: link.map(value_of) }
 }
 
@@ -65,25 +69,25 @@ fn value_of(link: &Link) -> zeroize::Zeroizing<String> {
     link.address.rsplit('/').next().expect("a value").to_owned().into()
 }
 
-fn enrol_app(cluster: &mut Cluster, place: usize, proof: EnrolmentProof) -> Result<Enrolled, AccountFault> {
-    let started = cluster.ask(place, BeginAuthenticatorEnrolment(proof.clone()))?;
+fn enrol_app(cluster: &mut Cluster, index: usize, proof: EnrolmentProof) -> Result<EnrolmentResult, AccountFault> {
+    let started = cluster.ask(index, BeginAuthenticatorEnrolment(proof.clone()))?;
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
     let factor =
-        FirstFactor::Authenticator { hidden: started.hidden, code: totp::code(&secret, cluster.now(place).wall) };
-    let enrolled = cluster.ask(place, Enrol { proof, user: "eva".into(), factor });
+        FirstFactor::Authenticator { hidden: started.hidden, code: totp::code(&secret, cluster.now(index).wall) };
+    let enrolled = cluster.ask(index, Enrol { proof, user: "eva".into(), factor });
     cluster.run_ms(31_000);
     enrolled
 }
 
-fn enrol_passkey(cluster: &mut Cluster, place: usize, key: &mut SoftwareKey) -> Enrolled {
-    let proof = proof(cluster, place, None);
-    let options = cluster.ask(place, BeginPasskeyEnrolment(proof.clone())).expect("within the grace period");
+fn enrol_passkey(cluster: &mut Cluster, index: usize, key: &mut SoftwareKey) -> EnrolmentResult {
+    let proof = proof(cluster, index, None);
+    let options = cluster.ask(index, BeginPasskeyEnrolment(proof.clone())).expect("within the grace period");
     let factor = FirstFactor::Passkey { name: String::new(), answer: key.create(&options) };
-    cluster.ask(place, Enrol { proof, user: "eva".into(), factor }).expect("a valid passkey")
+    cluster.ask(index, Enrol { proof, user: "eva".into(), factor }).expect("a valid passkey")
 }
 
-fn enrolment(cluster: &Cluster, place: usize, later: Duration) -> Option<Enrolment> {
-    cluster.nodes[place].view.enrolment("eva", cluster.now(place).wall.after(later))
+fn enrolment(cluster: &Cluster, index: usize, later: Duration) -> Option<Enrolment> {
+    cluster.nodes[index].view.enrolment("eva", cluster.now(index).wall.after(later))
 }
 
 fn enrolment_link(cluster: &mut Cluster, maker: Actor) -> Result<Link, Refusal> {
@@ -141,7 +145,7 @@ fn concurrent_policies_combine_to_the_stricter_result_until_the_next_change() {
 fn file_tightens_on_its_node_and_its_grace_period_survives_a_restart() {
     let mut cluster = cluster();
     set(&mut cluster, 0, json!({ "min_password_length": 20 }));
-    let policies = Some(Policies { two_factor: TwoFactorScope::Everyone, ..Policies::LAXEST });
+    let policies = Some(Policies { two_factor: TwoFactorScope::Everyone, ..Policies::LEAST_STRICT });
     let config = Config { policies, ..(*cluster.nodes[1].config).clone() };
     cluster.reconfigure(1, config);
     cluster.run_ms(60_000);
@@ -165,13 +169,13 @@ fn joining_a_covered_group_suspends_a_session_and_begins_the_grace_period() {
         let mut cluster = cluster();
         set(&mut cluster, 0, values);
         cluster.run_ms(60_000);
-        let LoggedIn { cookie, session } = log_in(&mut cluster, 0).signed_in().expect("she is not covered yet");
+        let IssuedSession { cookie, session } = log_in(&mut cluster, 0).signed_in().expect("she is not covered yet");
         cluster.ask(0, SetMembership { user: "eva".into(), group: group.into(), belongs: true }).expect("both exist");
         assert!(cluster.ask(0, OpenSession { cookie: cookie.clone() }).is_err(), "{group}");
         let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("it changes nothing");
         let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
         let code = totp::code(&secret, cluster.now(0).wall);
-        let added = cluster.ask(0, NewAuthenticator { session, hidden: started.hidden, code });
+        let added = cluster.ask(0, ConfirmAuthenticator { session, hidden: started.hidden, code });
         assert_eq!(added, Err(AccountFault::SignInAgain));
         assert!(cluster.ask(0, ResumeEnrolment(OpenSession { cookie })).is_ok());
         assert!(matches!(enrolment(&cluster, 0, DAY * 7 - Duration::from_secs(30)), Some(Enrolment::OpenUntil(_))));
@@ -194,34 +198,36 @@ fn enrolment_ticket_opens_only_the_enrolment_and_the_factor_cannot_be_removed() 
     let ticket = proof.ticket.clone();
     assert!(cluster.ask(0, OpenSession { cookie: ticket.clone() }).is_err());
     assert_eq!(cluster.ask(0, ReadTicket { ticket }), Err(LoginFault::TooLate));
-    let Enrolled { session, codes } = enrol_app(&mut cluster, 1, proof.clone()).expect("any node accepts the ticket");
+    let EnrolmentResult { session, codes } =
+        enrol_app(&mut cluster, 1, proof.clone()).expect("any node accepts the ticket");
     assert_eq!((session.amr.join(" ").as_str(), codes.len()), ("pwd otp mfa", 8));
     assert_eq!(cluster.ask(0, ReadEnrolment(proof)), Err(LoginFault::TooLate), "the ticket is used up");
-    let LoggedIn { cookie, session } = cluster.ask(1, ContinueSession { session }).expect("a wrapping key");
+    let IssuedSession { cookie, session } = cluster.ask(1, ContinueSession { session }).expect("a wrapping key");
     assert!(cluster.ask(0, OpenSession { cookie }).is_ok());
-    assert!(matches!(cluster.ask(0, StopSecondFactor { session }), Err(AccountFault::Invalid(_))));
+    assert!(matches!(cluster.ask(0, DisableSecondFactor { session }), Err(AccountFault::Invalid(_))));
 }
 
 #[test]
 fn last_passkey_cannot_be_removed() {
     let mut cluster = everyone(7);
-    let Enrolled { session, .. } = enrol_passkey(&mut cluster, 0, &mut SoftwareKey::new(7, "issuer.example"));
+    let EnrolmentResult { session, .. } = enrol_passkey(&mut cluster, 0, &mut SoftwareKey::new(7, "issuer.example"));
     let session = cluster.ask(0, ContinueSession { session }).expect("a wrapping key").session;
     let credential = cluster.nodes[0].view.passkeys("eva")[0].credential.clone();
     assert!(matches!(cluster.ask(0, RemovePasskey { session, credential }), Err(AccountFault::Invalid(_))));
 }
 
 #[test]
-fn passkey_counts_as_two_factors_and_becomes_the_second_step_under_a_policy() {
+fn passkey_counts_as_two_factors_and_becomes_the_second_factor_under_a_policy() {
     let mut cluster = cluster();
     let (mut key, app) = (SoftwareKey::new(7, "issuer.example"), cluster.create_client(0));
     let rule = EditClient { id: app.clone(), profile: json!({ "second_factor": "required" }) };
     cluster.ask(0, rule).expect("the app exists");
     let weak = log_in(&mut cluster, 0).signed_in().expect("no policy yet");
-    let options = cluster.ask(0, NewPasskey { session: weak.session.clone() }).expect("a fresh session");
+    let options =
+        cluster.ask(0, BeginPasskeyRegistration { session: weak.session.clone() }).expect("a fresh session");
     let add = AddPasskey { session: weak.session.clone(), name: String::new(), answer: key.create(&options) };
     cluster.ask(0, add).expect("a valid passkey");
-    let options = cluster.ask(0, AskForPasskey { browser: "own".to_owned().into() }).expect("a challenge");
+    let options = cluster.ask(0, BeginPasskeyLogin { browser: "own".to_owned().into() }).expect("a challenge");
     let log_in_with_key = LogInWithPasskey { browser: "own".to_owned().into(), answer: key.get(&options) };
     let strong = cluster.ask(0, log_in_with_key).expect("a verified passkey");
     let view = cluster.nodes[0].view.clone();
@@ -241,7 +247,8 @@ fn enrolment_needs_a_link_after_the_grace_period_and_after_a_reset() {
     let app = cluster.create_client(0);
     let mut used: Option<Link> = None;
     for expected in [Enrolment::GraceEnded, Enrolment::AfterReset] {
-        let verdict = cluster.ask(0, Why { user: "eva".into(), client: app.clone() }).expect("the app exists");
+        let verdict =
+            cluster.ask(0, ExplainAccess { user: "eva".into(), client: app.clone() }).expect("the app exists");
         assert_eq!((verdict.barred, verdict.enrolment), (Some(DenialReason::NoSecondFactor), Some(expected)));
         let refused = proof(&mut cluster, 0, used.as_ref());
         assert_eq!(enrol_app(&mut cluster, 0, refused).err(), Some(AccountFault::LinkRequired));
@@ -277,9 +284,9 @@ fn concurrent_first_enrolments_invalidate_each_other() {
     enrol_app(&mut cluster, 0, own).expect("within the grace period");
     enrol_passkey(&mut cluster, 1, &mut SoftwareKey::new(7, "issuer.example"));
     heal(&mut cluster);
-    for place in [0, 1] {
-        assert!(!cluster.nodes[place].view.is_enrolled("eva"));
-        assert_eq!(enrolment(&cluster, place, Duration::ZERO), Some(Enrolment::AfterReset));
+    for index in [0, 1] {
+        assert!(!cluster.nodes[index].view.is_enrolled("eva"));
+        assert_eq!(enrolment(&cluster, index, Duration::ZERO), Some(Enrolment::AfterReset));
     }
     let link = enrolment_link(&mut cluster, Actor::Operator).expect("she has no valid factor");
     let permitted = proof(&mut cluster, 1, Some(&link));

@@ -4,27 +4,29 @@ use std::sync::Arc;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Attested, Change, Context, Inquiry, Known, Outcome, Question, Refusal, Work, Worked};
 use symbolon_core::config::{Config, Upstream, Without};
 use symbolon_core::login::LogIn;
+use symbolon_core::request::{
+    Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Refusal, Work, WorkResult, WorkResults,
+};
 use symbolon_core::state::{
-    Capability, Client, Group, MAX_ALIASES, Membership, NameCollision, Namespace, PeopleIndex, PeopleSlice, Profile,
-    ProfileSource, View,
+    Capability, Client, Group, MAX_ALIASES, Membership, NameCollision, Namespace, Profile, ProfileSource, UserIndex,
+    UserRange, View,
 };
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, Verdict, basic, claims};
 
-fn add(cluster: &mut Cluster, place: usize, name: &str) -> Result<(), Refusal> {
+fn add(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
     let password = Some(Password::Plain(format!("of {name}").into()));
     cluster
-        .ask(place, AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password })
+        .ask(index, AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password })
         .map(drop)
 }
 
-fn add_group(cluster: &mut Cluster, place: usize, name: &str) -> Result<(), Refusal> {
-    cluster.ask(place, AddGroup(EditGroup { name: name.into(), fields: json!({}) })).map(drop)
+fn add_group(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
+    cluster.ask(index, AddGroup(EditGroup { name: name.into(), fields: json!({}) })).map(drop)
 }
 
 fn user(user: &str, name: &str) -> RenameUser {
@@ -61,25 +63,25 @@ fn partitioned(cluster: &mut Cluster, changes: impl FnOnce(&mut Cluster)) {
 #[test]
 fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
     let mut cluster = cluster();
-    let mut index = PeopleIndex::of(&view(&cluster));
+    let mut index = UserIndex::of(&view(&cluster));
     for name in ["Anna ", "berta"] {
         cluster.ask(0, user("eva", name)).expect("a free name");
     }
     let renamed = view(&cluster);
-    index.keep_up(&renamed);
+    index.update(&renamed);
     assert_eq!(renamed.user_name("eva"), "berta");
     for name in ["eva", "ANNA", "berta"] {
-        assert_eq!(&*renamed.meant_user(name), "eva", "{name} shares the rate limit");
+        assert_eq!(&*renamed.resolve_login_name(name), "eva", "{name} shares the rate limit");
         let passed = cluster.ask(0, LogIn { username: name.into(), password: "of eva".to_owned().into() });
         assert_eq!(passed.expect("her password").signed_in().expect("one factor").session.user, "eva");
         assert!(matches!(add(&mut cluster, 0, name), Err(Refusal::Exists { .. })), "{name}");
         assert!(matches!(cluster.ask(0, user("tom", name)), Err(Refusal::Exists { .. })), "{name}");
-        assert!(!renamed.is_unheard_of(name), "a provider could assign {name}");
+        assert!(!renamed.is_name_unused(name), "a provider could assign {name}");
     }
-    for index in [index, PeopleIndex::of(&renamed)] {
-        assert_eq!(index.worth_reading("ber", "", ""), [PeopleSlice::after("")]);
+    for index in [index, UserIndex::of(&renamed)] {
+        assert_eq!(index.candidate_ranges("ber", "", ""), [UserRange::after("")]);
     }
-    assert_eq!(renamed.users_called("ber", &PeopleSlice::after("")).collect::<Vec<_>>(), ["eva"]);
+    assert_eq!(renamed.users_matching("ber", &UserRange::after("")).collect::<Vec<_>>(), ["eva"]);
 
     cluster.ask(0, user("eva", "eva")).expect("her original name");
     assert_eq!(view(&cluster).user_name("eva"), "eva");
@@ -220,7 +222,7 @@ fn apps_receive_original_names_unless_they_are_switched() {
         let web = Client { current_names, access_token_claims: is_on, id_token_claims: is_on, token_groups, ..web };
         flow.world.register("web", web);
         let query = flow.query("").replace("openid+email+read", "openid+profile+groups");
-        let code = flow.back(&query, true)[0].1.clone();
+        let code = flow.redirect_params(&query, true)[0].1.clone();
         let tokens = flow.redeem(&code, "").expect("her session continues");
         let form = format!("token={}", tokens.access_token);
         let Verdict::Done(active) = flow.world.introspect(Some(&basic("web", SECRET)), &form) else { panic!() };
@@ -235,9 +237,10 @@ fn apps_receive_original_names_unless_they_are_switched() {
 /// Signs in while the directory has one person, with this name and ID, in the group crew. Returns the user's key.
 fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> Option<String> {
     let (question, mut known) =
-        (LogIn { username: typed.into(), password: "hers".to_owned().into() }, Known::default());
+        (LogIn { username: typed.into(), password: "hers".to_owned().into() }, WorkResults::default());
     let claims = json!({ "preferred_username": name, "symbolon:groups": ["crew"], "teams": ["fin"] });
-    let person = Attested::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
+    let person =
+        DirectoryResponse::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
     loop {
         let world = &flow.world;
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
@@ -246,10 +249,14 @@ fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> 
                 store(flow, changes);
                 return Some(answer.ok()?.signed_in()?.session.user);
             }
-            Outcome::Missing(wanted, _) if known.is_nowhere(&wanted) => return None,
-            Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
-            Outcome::Work(Work::AskDirectory(Inquiry::Password { username, .. })) => {
-                known.learn(Worked::Attested(if username == name { person.clone() } else { Attested::Nobody }));
+            Outcome::Missing(wanted, _) if known.is_not_found(&wanted) => return None,
+            Outcome::Missing(wanted, _) => known.record_not_found(wanted),
+            Outcome::Work(Work::AskDirectory(DirectoryQuery::Password { username, .. })) => {
+                known.learn(WorkResult::Attested(if username == name {
+                    person.clone()
+                } else {
+                    DirectoryResponse::Nobody
+                }));
             }
             Outcome::Work(work) => panic!("{work:?}"),
         }
@@ -293,9 +300,9 @@ fn groups_that_already_collide_keep_working_but_get_no_further_namesake() {
         cluster.ask(0, EditGroup { name: key.into(), fields: json!({ "description": key }) }).expect("it exists");
         cluster.ask(0, group(key, alias)).expect("a free name");
         cluster.ask(0, group(key, key)).expect("its original name");
-        assert_eq!(view(&cluster).meant_group(key), key);
+        assert_eq!(view(&cluster).resolve_group(key), key);
     }
-    assert_eq!(view(&cluster).meant_group("OPS"), "OPS");
+    assert_eq!(view(&cluster).resolve_group("OPS"), "OPS");
     assert!(add_group(&mut cluster, 0, "OPS").is_err());
 }
 

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, CreateClient, Created, Password};
-use symbolon_core::ask::{Unavailable, at_once, typed};
+use symbolon_core::admin::{AddUser, CreateClient, NewClientCredentials, Password};
 use symbolon_core::config::{CLAIM_TIMEOUT, Config, MAX_FORWARDED_CLAIMS};
 use symbolon_core::login::LogIn;
-use symbolon_core::oauth::{Authorization, Authorize, Form, IssueToken, Presentation, UserInfo};
+use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, UserInfo};
 use symbolon_core::replica::CallId;
+use symbolon_core::request::{Unavailable, downcast_answer, try_from_view};
 use symbolon_core::state::{Capability, Client};
 
 use crate::common::cluster::{Cluster, shop};
@@ -19,15 +19,15 @@ const INVALID: Result<(), &str> = Err("invalid_grant");
 const UNAVAILABLE: Result<(), &str> = Err("temporarily_unavailable");
 
 /// A cluster with a confidential client that sends no PKCE challenge, and a user who is signed in.
-struct Forge {
+struct Fixture {
     cluster: Cluster,
     id: String,
     secret: String,
     cookie: String,
 }
 
-impl Forge {
-    fn on(nodes: usize) -> Forge {
+impl Fixture {
+    fn on(nodes: usize) -> Fixture {
         let mut cluster = Cluster::of(nodes);
         let app = Client {
             grants: ["authorization_code".to_owned()].into(),
@@ -35,14 +35,14 @@ impl Forge {
             pkce_optional: Some(true),
             ..shop()
         };
-        let Created { id, secret, .. } = cluster.ask(0, CreateClient(app)).expect("a valid client");
+        let NewClientCredentials { id, secret, .. } = cluster.ask(0, CreateClient(app)).expect("a valid client");
         let password = Some(Password::Plain("secret".to_owned().into()));
         let eva = AddUser { name: "eva".into(), password, profile: json!({}), groups: BTreeSet::new() };
         cluster.ask(0, eva).expect("a new user");
         let passed = cluster.ask(0, LogIn { username: "eva".into(), password: "secret".to_owned().into() });
         let cookie = passed.expect("the right password").signed_in().expect("no second factor").cookie.to_string();
         cluster.run_ms(5_000);
-        Forge { cluster, id, secret: secret.expect("a confidential client").to_string(), cookie }
+        Fixture { cluster, id, secret: secret.expect("a confidential client").to_string(), cookie }
     }
 
     fn code(&mut self, node: usize) -> String {
@@ -56,7 +56,7 @@ impl Forge {
         let (id, secret) = (&self.id, &self.secret);
         let form = format!("grant_type=authorization_code&client_id={id}&client_secret={secret}&code={code}");
         let form = Form::parse(form.as_bytes()).expect("a form");
-        self.cluster.begin(node, IssueToken(Presentation::new(None, form)), None)
+        self.cluster.begin(node, IssueToken(ClientRequest::new(None, form)), None)
     }
 
     /// Waits for the access token or the OAuth error code, which must arrive within the timeout of a claim.
@@ -66,7 +66,7 @@ impl Forge {
             self.cluster.run_ms(10);
         }
         let (answer, _) = self.cluster.answers.remove(&call).expect("an answer in time");
-        let answer = typed::<IssueToken>(answer.expect("a decision"));
+        let answer = downcast_answer::<IssueToken>(answer.expect("a decision"));
         answer.map(|issued| issued.sign().access_token).map_err(|error| error.error)
     }
 
@@ -86,7 +86,8 @@ impl Forge {
 
     fn accepts(&self, node: usize, token: &str) -> bool {
         let (now, node) = (self.cluster.now(node), &self.cluster.nodes[node]);
-        at_once(&UserInfo::new(token.to_owned()), &node.view, now, &node.crypto).is_some_and(|info| info.is_ok())
+        try_from_view(&UserInfo::new(token.to_owned()), &node.view, now, &node.crypto)
+            .is_some_and(|info| info.is_ok())
     }
 
     /// Restarts a node with a changed configuration, and lets it rejoin.
@@ -111,7 +112,7 @@ fn downgrade(config: &mut Config) {
 #[test]
 fn either_of_two_nodes_signs_in_before_and_after_it_notices_the_loss_of_its_peer() {
     for (survivor, lost) in [(0, 1), (1, 0)] {
-        let mut forge = Forge::on(2);
+        let mut forge = Fixture::on(2);
         let earlier = forge.code(survivor);
         forge.silence(lost);
         let began_ms = forge.cluster.elapsed_ms;
@@ -124,7 +125,7 @@ fn either_of_two_nodes_signs_in_before_and_after_it_notices_the_loss_of_its_peer
 
 #[test]
 fn restarted_survivor_rejects_its_earlier_codes_and_issues_new_ones() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     forge.cluster.kill(1);
     let [used, unused] = [forge.code(0), forge.code(0)];
     let token = forge.token(0, &used).expect("the first redemption");
@@ -141,7 +142,7 @@ fn restarted_survivor_rejects_its_earlier_codes_and_issues_new_ones() {
 #[test]
 fn concurrent_redemptions_yield_at_most_one_token_and_revoke_the_grant() {
     for nodes in [[0, 1], [1, 0], [0, 0], [1, 1]] {
-        let mut forge = Forge::on(2);
+        let mut forge = Fixture::on(2);
         let code = forge.code(0);
         let calls = nodes.map(|node| forge.begin(node, &code));
         let [first, second] = calls.map(|call| forge.finish(call));
@@ -154,7 +155,7 @@ fn concurrent_redemptions_yield_at_most_one_token_and_revoke_the_grant() {
 
 #[test]
 fn wrong_client_secret_does_not_spend_the_code() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let code = forge.code(0);
     let secret = std::mem::replace(&mut forge.secret, "wrong".into());
     assert_eq!(forge.redeem(1, &code), Err("invalid_client"));
@@ -164,7 +165,7 @@ fn wrong_client_secret_does_not_spend_the_code() {
 
 #[test]
 fn unreachable_issuer_causes_503_and_leaves_the_code_unspent() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let code = forge.code(0);
     forge.cluster.split(0, 1, true);
     assert_eq!(forge.redeem(1, &code), UNAVAILABLE);
@@ -175,7 +176,7 @@ fn unreachable_issuer_causes_503_and_leaves_the_code_unspent() {
 
 #[test]
 fn claim_is_repeated_when_its_answer_is_lost() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let code = forge.code(0);
     forge.cluster.silent.insert((0, 1));
     let call = forge.begin(1, &code);
@@ -186,7 +187,7 @@ fn claim_is_repeated_when_its_answer_is_lost() {
 
 #[test]
 fn restored_disk_does_not_make_a_code_available_again() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let code = forge.code(0);
     let backup = forge.cluster.nodes[0].disk.clone();
     forge.cluster.split(0, 1, true);
@@ -199,10 +200,10 @@ fn restored_disk_does_not_make_a_code_available_again() {
 
 #[test]
 fn code_keeps_its_arbiter_when_the_cluster_grows() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let code = forge.code(0);
     forge.cluster.add("n3");
-    forge.cluster.seed_all();
+    forge.cluster.pin_all();
     forge.cluster.run_ms(10_000);
     forge.silence(0);
     assert_eq!(forge.redeem(0, &code), Ok(()));
@@ -211,7 +212,7 @@ fn code_keeps_its_arbiter_when_the_cluster_grows() {
 
 #[test]
 fn three_connected_nodes_use_the_majority_so_a_code_outlives_its_issuer() {
-    let mut forge = Forge::on(3);
+    let mut forge = Fixture::on(3);
     let code = forge.code(0);
     forge.cluster.kill(0);
     assert_eq!(forge.redeem(1, &code), Ok(()));
@@ -222,7 +223,7 @@ fn three_connected_nodes_use_the_majority_so_a_code_outlives_its_issuer() {
 
 #[test]
 fn isolated_node_of_three_fails_one_sign_in_and_then_arbitrates_alone() {
-    let mut forge = Forge::on(3);
+    let mut forge = Fixture::on(3);
     forge.silence(0);
     assert_eq!(forge.sign_in(0), UNAVAILABLE);
     let code = forge.code(0);
@@ -232,7 +233,7 @@ fn isolated_node_of_three_fails_one_sign_in_and_then_arbitrates_alone() {
 
 #[test]
 fn strict_codes_need_both_of_two_nodes() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let earlier = forge.code(1);
     forge.restart(0, |config| config.tokens.strict_codes = true);
     assert_eq!(forge.sign_in(0), Ok(()));
@@ -243,7 +244,7 @@ fn strict_codes_need_both_of_two_nodes() {
 
 #[test]
 fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgraded() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let earlier = forge.code(0);
     forge.restart(1, downgrade);
     assert_eq!(forge.redeem(1, &earlier), INVALID);
@@ -261,7 +262,7 @@ fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgrade
 
 #[test]
 fn forwarded_claims_beyond_the_limit_are_answered_busy() {
-    let mut forge = Forge::on(2);
+    let mut forge = Fixture::on(2);
     let code = forge.code(0);
     forge.silence(0);
     let waiting: Vec<CallId> = (0..MAX_FORWARDED_CLAIMS).map(|_| forge.begin(1, &code)).collect();

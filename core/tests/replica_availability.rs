@@ -1,36 +1,36 @@
 //! The availability guarantee: a node that knows that it is missing changes validates nothing, and every other node
 //! serves.
 
-use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutPlain, Resume, SetDisabled, SetMembership};
-use symbolon_core::ask::{Actor, Unavailable};
+use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutItem, Resume, SetDisabled, SetMembership};
 use symbolon_core::config::{Config, MAX_SHORT_STOP};
-use symbolon_core::login::{LogIn, LoginFault, OpenSession, Passed, SessionFault};
+use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession, SessionFault};
 use symbolon_core::replica::{Event, Row, Table};
+use symbolon_core::request::{Actor, Unavailable};
 use symbolon_core::state::{Activity, DataKey, EntryId, Scope, StatementKind};
 use symbolon_core::testkit::{self, PASSWORD, USER};
 use symbolon_core::wire::row::{self, Meta};
 
-use crate::common::cluster::{Cluster, Disk, Miss, VoidAll, config, scope};
-use crate::members_common::{Utter, World};
+use crate::common::cluster::{Cluster, Disk, ForceLookup, RevokeAll, config, scope};
+use crate::members_common::{PublishStatements, World};
 
 const DAY_MS: u64 = 86_400_000;
 
-fn log_in(cluster: &mut Cluster, place: usize, user: &str, password: &str) -> Result<Passed, LoginFault> {
-    cluster.ask(place, LogIn { username: user.into(), password: password.to_owned().into() })
+fn log_in(cluster: &mut Cluster, index: usize, user: &str, password: &str) -> Result<FirstFactorResult, LoginFault> {
+    cluster.ask(index, LogIn { username: user.into(), password: password.to_owned().into() })
 }
 
 #[track_caller]
-fn assert_serves(cluster: &mut Cluster, place: usize) {
-    assert_eq!(cluster.reasons(place), [""; 0]);
-    assert!(log_in(cluster, place, USER, PASSWORD).is_ok());
+fn assert_serves(cluster: &mut Cluster, index: usize) {
+    assert_eq!(cluster.reasons(index), [""; 0]);
+    assert!(log_in(cluster, index, USER, PASSWORD).is_ok());
 }
 
 /// No password is checked, so none counts as a wrong guess.
 #[track_caller]
-fn assert_waits(cluster: &mut Cluster, place: usize, reason: &str) {
-    assert!(cluster.reasons(place).contains(&reason), "{:?}", cluster.reasons(place));
+fn assert_waits(cluster: &mut Cluster, index: usize, reason: &str) {
+    assert!(cluster.reasons(index).contains(&reason), "{:?}", cluster.reasons(index));
     for password in [PASSWORD, "wrong"] {
-        assert_eq!(log_in(cluster, place, USER, password).err(), Some(LoginFault::NotReady));
+        assert_eq!(log_in(cluster, index, USER, password).err(), Some(LoginFault::NotReady));
     }
 }
 
@@ -40,23 +40,23 @@ fn three_members() -> World {
     world
 }
 
-fn freeze(cluster: &mut Cluster, place: usize) {
-    cluster.silent.extend((0..cluster.nodes.len()).flat_map(|other| [(place, other), (other, place)]));
+fn freeze(cluster: &mut Cluster, index: usize) {
+    cluster.silent.extend((0..cluster.nodes.len()).flat_map(|other| [(index, other), (other, index)]));
 }
 
 fn switch_all_off(cluster: &mut Cluster, duration_ms: u64) {
-    (0..cluster.nodes.len()).for_each(|place| cluster.kill(place));
+    (0..cluster.nodes.len()).for_each(|index| cluster.kill(index));
     cluster.elapsed_ms += duration_ms;
 }
 
-fn start(cluster: &mut Cluster, place: usize) {
-    cluster.reboot(place);
+fn start(cluster: &mut Cluster, index: usize) {
+    cluster.reboot(index);
     cluster.run_ms(70_000);
 }
 
-fn expel(world: &mut World, place: usize) {
-    let statement = world.by_key(StatementKind::Remove, world.id(place));
-    world.cluster.ask(0, Utter(vec![statement]));
+fn expel(world: &mut World, index: usize) {
+    let statement = world.by_key(StatementKind::Remove, world.id(index));
+    world.cluster.ask(0, PublishStatements(vec![statement]));
     world.settle();
 }
 
@@ -65,12 +65,12 @@ fn edit_meta(disk: &mut Disk, edit: impl FnOnce(Meta) -> Meta) {
     *value = row::meta(&edit(row::read_meta(value).expect("a meta row")));
 }
 
-fn restore_on_new_machine(cluster: &mut Cluster, place: usize, mut backup: Disk) {
+fn restore_on_new_machine(cluster: &mut Cluster, index: usize, mut backup: Disk) {
     let meta = testkit::rows(&backup).find(|row| row.table == Table::Meta).expect("the node has booted");
-    let meta = meta.put_back(cluster.now(place).wall).and_then(Row::with_restored_members);
+    let meta = meta.mark_restored(cluster.now(index).wall).and_then(Row::with_restored_members);
     testkit::write(&mut backup, vec![meta.expect("a meta row")]);
-    cluster.nodes[place].disk = backup;
-    cluster.reboot(place);
+    cluster.nodes[index].disk = backup;
+    cluster.reboot(index);
 }
 
 #[test]
@@ -82,7 +82,9 @@ fn expelled_outvoted_or_unwritable_member_validates_no_session() {
     ];
     for fault in faults {
         let mut world = three_members();
-        let Ok(Passed::In(signed)) = log_in(&mut world.cluster, 2, USER, PASSWORD) else { panic!("no session") };
+        let Ok(FirstFactorResult::In(signed)) = log_in(&mut world.cluster, 2, USER, PASSWORD) else {
+            panic!("no session")
+        };
         fault(&mut world);
         world.settle();
         let session = world.cluster.ask(2, OpenSession { cookie: signed.cookie });
@@ -94,7 +96,7 @@ fn expelled_outvoted_or_unwritable_member_validates_no_session() {
 #[test]
 fn lone_node_with_a_full_disk_keeps_validating() {
     let mut cluster = Cluster::of(1);
-    let Ok(Passed::In(signed)) = log_in(&mut cluster, 0, USER, PASSWORD) else { panic!("no session") };
+    let Ok(FirstFactorResult::In(signed)) = log_in(&mut cluster, 0, USER, PASSWORD) else { panic!("no session") };
     cluster.handle(0, Event::WriteFailed { reason: "the disk is full".into() });
     assert!(cluster.ask(0, OpenSession { cookie: signed.cookie }).is_ok());
 }
@@ -115,9 +117,9 @@ fn lookup_does_not_wait_for_a_dead_peer() {
         stop(&mut cluster, 1);
         cluster.run_ms(65_000);
         let asked_ms = cluster.elapsed_ms;
-        assert_eq!(cluster.try_ask(0, Miss(DataKey::Client("unknown".into()))), Ok(()));
+        assert_eq!(cluster.try_ask(0, ForceLookup(DataKey::Client("unknown".into()))), Ok(()));
         assert!(cluster.elapsed_ms - asked_ms < 10);
-        let key = cluster.try_ask(0, Miss(DataKey::TokenKey("unknown".into())));
+        let key = cluster.try_ask(0, ForceLookup(DataKey::TokenKey("unknown".into())));
         assert_eq!(key.is_ok(), count == 3, "a token's key requires one answer");
     }
 }
@@ -129,11 +131,11 @@ fn changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm() {
     small_parts.gossip.part_cells = 1;
     cluster.reconfigure(1, small_parts);
     cluster.bandwidth = Some(50);
-    (0..40).for_each(|number| cluster.define(1, &format!("s{number}")));
+    (0..40).for_each(|number| cluster.define_scope(1, &format!("s{number}")));
     cluster.run_ms(300);
     freeze(&mut cluster, 1);
     cluster.run_ms(20_000);
-    let lookup = || Miss(DataKey::User("unknown".into()));
+    let lookup = || ForceLookup(DataKey::User("unknown".into()));
     assert_eq!(cluster.try_ask(0, lookup()), Err(Unavailable::Unheard));
     assert_eq!(log_in(&mut cluster, 0, USER, "wrong").err(), Some(LoginFault::BadCredentials));
     cluster.run_ms(45_000);
@@ -150,10 +152,10 @@ fn node_behind_a_slow_link_validates_only_when_it_has_all_changes() {
         cluster.kill(1);
         for number in (0..900).filter(|_| has_cells) {
             let fields = serde_json::json!({ "description": "x".repeat(150) });
-            cluster.ask(0, PutPlain { fields, ..scope(&format!("s{number}")) }).expect("a valid scope");
+            cluster.ask(0, PutItem { fields, ..scope(&format!("s{number}")) }).expect("a valid scope");
         }
         let expiry = cluster.now(0).wall.after(std::time::Duration::from_secs(3600));
-        cluster.ask(0, VoidAll((0..4000_u128).map(|id| (EntryId::token(id.to_be_bytes()), expiry)).collect()));
+        cluster.ask(0, RevokeAll((0..4000_u128).map(|id| (EntryId::token(id.to_be_bytes()), expiry)).collect()));
         cluster.bandwidth = Some(16);
         cluster.reboot(1);
         while !cluster.nodes[1].view.may(Activity::Validate) {
@@ -167,10 +169,10 @@ fn node_behind_a_slow_link_validates_only_when_it_has_all_changes() {
 #[test]
 fn invited_node_waits_for_its_first_transfer() {
     let mut world = World::of(1);
-    let (invitation, newcomer) = (world.invite(0).expect("it is a member"), world.stranger());
-    world.knock(0, newcomer, &invitation).expect("the invitation is valid");
+    let (invitation, newcomer) = (world.invite(0).expect("it is a member"), world.add_unjoined());
+    world.request_join(0, newcomer, &invitation).expect("the invitation is valid");
     world.cluster.split(0, newcomer, true);
-    world.enter(0, newcomer);
+    world.start_joined(0, newcomer);
     start(&mut world.cluster, newcomer);
     assert_waits(&mut world.cluster, newcomer, "catching_up");
     world.cluster.split(0, newcomer, false);
@@ -197,8 +199,8 @@ fn restart_without_peers_waits_for_them_only_after_a_longer_stop() {
 fn long_absence_survives_restarts_and_ends_with_a_majority() {
     let mut cluster = Cluster::of(4);
     switch_all_off(&mut cluster, 8 * DAY_MS);
-    for place in [0, 0, 1] {
-        start(&mut cluster, place);
+    for index in [0, 0, 1] {
+        start(&mut cluster, index);
         assert_waits(&mut cluster, 0, "long_absence");
     }
     cluster.lose_disk(2);
@@ -206,7 +208,7 @@ fn long_absence_survives_restarts_and_ends_with_a_majority() {
     assert_waits(&mut cluster, 0, "long_absence");
     assert_waits(&mut cluster, 2, "unconfirmed");
     start(&mut cluster, 3);
-    (0..4).for_each(|place| assert_serves(&mut cluster, place));
+    (0..4).for_each(|index| assert_serves(&mut cluster, index));
 }
 
 #[test]
@@ -219,9 +221,9 @@ fn long_absence_ends_by_command_or_with_one_peer_that_was_not_absent() {
     let entries = cluster.nodes[0].view.entries.len();
     cluster.ask(0, Resume { peer: None }).expect("the node is waiting");
     assert_eq!(cluster.nodes[0].view.entries.len(), entries, "nothing is revoked");
-    for place in [0, 1] {
-        start(&mut cluster, place);
-        assert_serves(&mut cluster, place);
+    for index in [0, 1] {
+        start(&mut cluster, index);
+        assert_serves(&mut cluster, index);
     }
 }
 
@@ -287,15 +289,15 @@ fn expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the
     let cluster = &mut world.cluster;
     switch_all_off(cluster, 1_000);
     start(cluster, 2);
-    cluster.define(2, "planted");
+    cluster.define_scope(2, "planted");
     restore_on_new_machine(cluster, 0, backup);
     cluster.run_ms(10_000);
     start(cluster, 0);
     assert_waits(cluster, 0, "unconfirmed");
     start(cluster, 1);
-    for place in [0, 1] {
-        assert_serves(cluster, place);
-        assert!(cluster.nodes[place].view.get::<Scope>("planted").is_none());
+    for index in [0, 1] {
+        assert_serves(cluster, index);
+        assert!(cluster.nodes[index].view.get::<Scope>("planted").is_none());
     }
 }
 
@@ -316,12 +318,12 @@ fn restored_members_are_verified_by_a_named_peer_or_by_marked_peers() {
     assert_serves(cluster, 0);
 
     switch_all_off(cluster, 1_000);
-    backups.into_iter().enumerate().for_each(|(place, backup)| restore_on_new_machine(cluster, place, backup));
+    backups.into_iter().enumerate().for_each(|(index, backup)| restore_on_new_machine(cluster, index, backup));
     cluster.run_ms(10_000);
     assert_waits(cluster, 1, "unconfirmed");
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     cluster.run_ms(20_000);
-    (0..3).for_each(|place| assert_serves(cluster, place));
+    (0..3).for_each(|index| assert_serves(cluster, index));
 }
 
 #[test]
@@ -353,18 +355,18 @@ fn unconfirmed_node_accepts_only_restrictions() {
 fn availability_mutants_are_caught() {
     use symbolon_core::mutants::Mutant::*;
 
-    use crate::common::noticed::notices;
+    use crate::common::noticed::assert_catches;
 
-    notices(UnreadyNodeValidates, expelled_outvoted_or_unwritable_member_validates_no_session);
-    notices(WrongGuessUnavailable, wrong_password_is_refused_from_the_moment_that_a_peer_freezes);
-    notices(DeadPeerAwaited, lookup_does_not_wait_for_a_dead_peer);
-    notices(AnnouncementNeverExpires, changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm);
-    notices(SlowTransferCountsAsDone, node_behind_a_slow_link_validates_only_when_it_has_all_changes);
-    notices(ShortStopWaits, restart_without_peers_waits_for_them_only_after_a_longer_stop);
-    notices(AbsenceIgnored, long_absence_survives_restarts_and_ends_with_a_majority);
-    notices(
+    assert_catches(UnreadyNodeValidates, expelled_outvoted_or_unwritable_member_validates_no_session);
+    assert_catches(WrongGuessUnavailable, wrong_password_is_refused_from_the_moment_that_a_peer_freezes);
+    assert_catches(DeadPeerAwaited, lookup_does_not_wait_for_a_dead_peer);
+    assert_catches(AnnouncementNeverExpires, changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm);
+    assert_catches(SlowTransferCountsAsDone, node_behind_a_slow_link_validates_only_when_it_has_all_changes);
+    assert_catches(ShortStopWaits, restart_without_peers_waits_for_them_only_after_a_longer_stop);
+    assert_catches(AbsenceIgnored, long_absence_survives_restarts_and_ends_with_a_majority);
+    assert_catches(
         RestoredMembersTrusted,
         expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the_expulsion,
     );
-    notices(UnconfirmedNodeWrites, unconfirmed_node_accepts_only_restrictions);
+    assert_catches(UnconfirmedNodeWrites, unconfirmed_node_accepts_only_restrictions);
 }

@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use symbolon_core::admin::RotateSigningKey;
-use symbolon_core::ask::{Actor, Change, Context, Holders, Outcome, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
 use symbolon_core::replica::CallId;
+use symbolon_core::request::{
+    Actor, Change, Context, Outcome, Question, Receipt, RequiredAcks, Unavailable, WriteConcern,
+};
 use symbolon_core::state::{CellId, Client, DataKey, UserCode};
 
-use crate::common::cluster::{Cluster, Miss, VoidAll, scope, shop};
+use crate::common::cluster::{Cluster, ForceLookup, RevokeAll, scope, shop};
 use crate::common::stall::first_stall;
 
-fn define(cluster: &mut Cluster, holders: Holders, within_ms: u64) -> CallId {
+fn define(cluster: &mut Cluster, holders: RequiredAcks, within_ms: u64) -> CallId {
     let question = scope(&format!("s{}", cluster.elapsed_ms));
     cluster.begin(0, question, Some(WriteConcern { holders, within: Duration::from_millis(within_ms) }))
 }
@@ -22,20 +24,20 @@ fn receipt(cluster: &mut Cluster, call: CallId) -> Option<Receipt> {
     Some(receipt)
 }
 
-fn miss(cluster: &mut Cluster, place: usize, address: &str, client: &str) -> CallId {
-    miss_any(cluster, place, address, DataKey::Client(client.into()))
+fn miss(cluster: &mut Cluster, index: usize, address: &str, client: &str) -> CallId {
+    miss_any(cluster, index, address, DataKey::Client(client.into()))
 }
 
-fn miss_any(cluster: &mut Cluster, place: usize, address: &str, thing: DataKey) -> CallId {
-    let call = cluster.begin_as(place, Actor::Anonymous(address.into()), Miss(thing), None);
+fn miss_any(cluster: &mut Cluster, index: usize, address: &str, thing: DataKey) -> CallId {
+    let call = cluster.begin_as(index, Actor::Anonymous(address.into()), ForceLookup(thing), None);
     cluster.run_ms(0);
     call
 }
 
 #[test]
-fn a_write_concern_is_met_and_names_who_holds_the_change() {
+fn met_write_concern_lists_the_acknowledging_peers() {
     let mut cluster = Cluster::of(3);
-    let call = define(&mut cluster, Holders::AtLeast(2), 5_000);
+    let call = define(&mut cluster, RequiredAcks::AtLeast(2), 5_000);
     cluster.run_ms(50);
     let receipt = receipt(&mut cluster, call).expect("both have acknowledged");
     assert!(receipt.concern_met && receipt.changed);
@@ -43,16 +45,16 @@ fn a_write_concern_is_met_and_names_who_holds_the_change() {
 }
 
 #[test]
-fn a_write_concern_is_met_at_once_whenever_the_peer_speaks() {
+fn write_concern_is_met_promptly_when_the_peer_starts_the_round() {
     assert_eq!(first_stall(), None);
 }
 
 #[test]
-fn a_write_concern_that_is_not_met_ends_in_time() {
+fn unmet_write_concern_times_out() {
     let mut cluster = Cluster::of(3);
     cluster.split(0, 2, true);
     cluster.split(1, 2, true);
-    let call = define(&mut cluster, Holders::AtLeast(2), 700);
+    let call = define(&mut cluster, RequiredAcks::AtLeast(2), 700);
     cluster.run_ms(699);
     assert_eq!(receipt(&mut cluster, call), None);
     cluster.run_ms(2);
@@ -63,16 +65,16 @@ fn a_write_concern_that_is_not_met_ends_in_time() {
 
 #[test]
 fn a_lone_node_answers_at_once() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
-    let call = define(&mut cluster, Holders::AtLeast(1), 5_000);
+    let call = define(&mut cluster, RequiredAcks::AtLeast(1), 5_000);
     assert!(!receipt(&mut cluster, call).expect("nobody is waited for").concern_met);
     let call = miss(&mut cluster, 0, "10.0.0.1", "nobody");
     assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
 }
 
 #[test]
-fn a_node_asks_for_what_was_just_created_elsewhere() {
+fn lookup_finds_data_just_created_on_a_peer() {
     let mut cluster = Cluster::of(3);
     assert_eq!(cluster.nodes.len() - 1, PULL_PEERS - 1, "all peers are asked");
     cluster.run_ms(3_000);
@@ -94,7 +96,7 @@ fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
     cluster.split(0, 1, true);
     cluster.split(0, 2, true);
     let (entry, expiry) = (UserCode::random([1; 8]).entry(), cluster.now(0).wall.after(Duration::from_secs(600)));
-    cluster.ask(0, VoidAll(vec![(entry, expiry)]));
+    cluster.ask(0, RevokeAll(vec![(entry, expiry)]));
     cluster.run_ms(1_000);
     cluster.split(0, 1, false);
     assert!(!cluster.nodes[1].view.entries.contains(&entry));
@@ -105,7 +107,7 @@ fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
 
 /// A peer that is asked for a key may not know which node records the asker holds, so the request lists them.
 #[test]
-fn a_node_asks_for_a_key_that_its_peer_has_from_somebody_else() {
+fn lookup_finds_a_key_relayed_by_a_peer() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(3_000);
     cluster.split(1, 2, true);
@@ -115,7 +117,7 @@ fn a_node_asks_for_a_key_that_its_peer_has_from_somebody_else() {
     cluster.run_ms(20);
     let author = cluster.nodes[2].keys.node();
     let newest =
-        |cluster: &Cluster, place: usize| cluster.nodes[place].view.nodes[&author].token_keys.last().cloned();
+        |cluster: &Cluster, index: usize| cluster.nodes[index].view.nodes[&author].token_keys.last().cloned();
     let kid = newest(&cluster, 2).expect("it has keys").kid;
     assert_eq!(newest(&cluster, 0).expect("it was told").kid, kid);
     assert!(!cluster.nodes[1].view.token_keys.contains_key(&kid));
@@ -125,7 +127,7 @@ fn a_node_asks_for_a_key_that_its_peer_has_from_somebody_else() {
 }
 
 #[test]
-fn what_nobody_has_is_not_asked_for_again_at_once() {
+fn failed_lookup_is_cached() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(3_000);
     let asked = |cluster: &mut Cluster| {
@@ -142,7 +144,7 @@ fn what_nobody_has_is_not_asked_for_again_at_once() {
 }
 
 #[test]
-fn garbage_drains_the_budget_of_its_own_address() {
+fn lookups_are_rate_limited_per_address() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(3_000);
     let mut asked = 0;
@@ -158,20 +160,20 @@ fn garbage_drains_the_budget_of_its_own_address() {
 }
 
 #[test]
-fn nobody_waits_longer_than_the_timeout_and_no_more_than_so_many() {
+fn pending_lookups_are_limited_in_time_and_number() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(3_000);
     cluster.silent.extend([(0, 1), (1, 0)]);
-    let first = cluster.begin(1, Miss(DataKey::Client("c".into())), None);
+    let first = cluster.begin(1, ForceLookup(DataKey::Client("c".into())), None);
     for n in 0..MAX_PULLS {
-        cluster.begin(1, Miss(DataKey::Client(format!("c{n}"))), None);
+        cluster.begin(1, ForceLookup(DataKey::Client(format!("c{n}"))), None);
     }
     assert_eq!(cluster.answers.len(), 1, "the last one is not waited for");
     cluster.run_ms(PULL_TIMEOUT.as_millis() as u64 - 1);
     assert!(!cluster.answers.contains_key(&first));
     cluster.run_ms(1);
     assert_eq!(cluster.answers.len(), MAX_PULLS + 1);
-    let is_told = |answer: &crate::common::cluster::Answered| matches!(answer, (Err(Unavailable::Unheard), _));
+    let is_told = |answer: &crate::common::cluster::CallResult| matches!(answer, (Err(Unavailable::Unheard), _));
     assert!(cluster.answers.values().all(is_told), "nobody hears \"no\" where a peer may know better");
 }
 
@@ -179,15 +181,15 @@ fn nobody_waits_longer_than_the_timeout_and_no_more_than_so_many() {
 fn a_majority_is_more_than_half_of_all_nodes() {
     for (nodes, wanted) in [(2, 1), (3, 1), (4, 2), (5, 2)] {
         let mut cluster = Cluster::of(nodes);
-        for place in 1 + wanted..nodes {
-            (0..nodes).filter(|other| *other != place).for_each(|other| cluster.split(place, other, true));
+        for index in 1 + wanted..nodes {
+            (0..nodes).filter(|other| *other != index).for_each(|other| cluster.split(index, other, true));
         }
-        let call = define(&mut cluster, Holders::Majority, 5_000);
+        let call = define(&mut cluster, RequiredAcks::Majority, 5_000);
         cluster.run_ms(100);
         let receipt = receipt(&mut cluster, call).expect("enough have acknowledged");
         assert!(receipt.concern_met, "{nodes} nodes");
         assert_eq!(receipt.held_by.len(), wanted);
-        let call = define(&mut cluster, Holders::All, 500);
+        let call = define(&mut cluster, RequiredAcks::All, 500);
         cluster.run_ms(501);
         assert_eq!(self::receipt(&mut cluster, call).expect("its time is over").concern_met, wanted + 1 == nodes);
     }

@@ -4,10 +4,12 @@ use std::borrow::Cow;
 
 use serde_json::{Value as Json, json};
 use sha2::{Digest, Sha256};
-use symbolon_core::admin::{CreateClient, CreateGiven, DeleteClient, EditClient, Given, RotateSecret, new_client};
-use symbolon_core::ask::{Change, Context, Outcome, Question, Refusal};
+use symbolon_core::admin::{
+    ClientOptions, CreateClient, CreateClientWithOptions, DeleteClient, EditClient, RotateSecret, new_client,
+};
 use symbolon_core::fault::Invalid;
-use symbolon_core::state::{Client, Subject};
+use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
+use symbolon_core::state::{Client, CutoffSubject};
 
 use crate::common::cluster::{Cluster, shop};
 
@@ -39,7 +41,7 @@ fn redirecting(uri: &str) -> Client {
 
 #[test]
 fn redirect_uris_are_web_addresses_or_schemes_of_apps() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     let good = [
         "https://app.example/callback",
         "HTTPS://app.example",
@@ -96,8 +98,8 @@ fn redirect_uris_are_web_addresses_or_schemes_of_apps() {
 }
 
 #[test]
-fn hosts_are_kept_in_small_letters_and_paths_letter_by_letter() {
-    let mut cluster = Cluster::strangers(1);
+fn hosts_are_lowercased_and_paths_are_preserved() {
+    let mut cluster = Cluster::unpinned(1);
     let id = cluster.create_client(0);
     for (typed, kept) in [
         ("https://W.Example.org/Cb?To=A", "https://w.example.org/Cb?To=A"),
@@ -120,7 +122,7 @@ fn hosts_are_kept_in_small_letters_and_paths_letter_by_letter() {
 
 #[test]
 fn names_and_audiences_are_not_empty() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     for name in ["", "  "] {
         let (field, _) = refused(&mut cluster, Client { name: name.into(), ..shop() }).expect("no name");
         assert_eq!(field, "client_name");
@@ -134,8 +136,8 @@ fn names_and_audiences_are_not_empty() {
 }
 
 #[test]
-fn algorithms_that_nobody_signs_with_are_refused() {
-    let mut cluster = Cluster::strangers(1);
+fn unavailable_signing_algorithms_are_rejected() {
+    let mut cluster = Cluster::unpinned(1);
     let wanting = |name: &str| Client { id_token_signed_response_alg: Some(name.into()), ..shop() };
     assert_eq!(refused(&mut cluster, wanting("ES256")), None);
     for name in ["RS256", "none", "HS256"] {
@@ -154,7 +156,7 @@ fn algorithms_that_nobody_signs_with_are_refused() {
 
 #[test]
 fn addresses_that_are_linked_or_called_are_https() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     let id = cluster.create_client(0);
     let cases = [
         ("backchannel_logout_uri", "https://app.example/signed-out", true),
@@ -180,8 +182,8 @@ fn addresses_that_are_linked_or_called_are_https() {
 }
 
 #[test]
-fn an_old_flaw_does_not_keep_a_client_from_changing() {
-    let mut cluster = Cluster::strangers(1);
+fn existing_invalid_field_does_not_block_client_edits() {
+    let mut cluster = Cluster::unpinned(1);
     let id = cluster.create_client(0);
     let known = cluster.nodes[0].view.get::<Client>(&id).expect("it is there").clone();
     let flawed = ["https://*.app.example/cb".to_owned()].into();
@@ -193,11 +195,11 @@ fn an_old_flaw_does_not_keep_a_client_from_changing() {
 }
 
 #[test]
-fn public_keys_are_taken_in_every_form_and_private_ones_in_none() {
+fn public_keys_are_accepted_in_every_format_and_private_keys_rejected() {
     const P256: &str = "-----BEGIN PUBLIC KEY-----\n\
         MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE9taxaE8awH0lC5km0fa4ssPQ6SU+\n\
         ScmxYHz5/RYeKzthf/IHF3C9fTUQCbggOXlHj8rpp4Wf/I5g3cYRWpDVuA==\n-----END PUBLIC KEY-----\n";
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     let id = cluster.create_client(0);
     let key = json!({ "kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo" });
     let set = json!({ "keys": [key] });
@@ -237,20 +239,23 @@ fn public_keys_are_taken_in_every_form_and_private_ones_in_none() {
     }
 }
 
-const GIVEN: &str = "the-secret-from-the-former-server+/=";
+const SUPPLIED_SECRET: &str = "the-secret-from-the-former-server+/=";
 
-fn given(id: &str, secret: &str) -> CreateGiven {
+fn given(id: &str, secret: &str) -> CreateClientWithOptions {
     let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
-    CreateGiven(shop(), Given { id: text(id), secret: text(secret).map(Into::into), ..Given::default() })
+    CreateClientWithOptions(
+        shop(),
+        ClientOptions { id: text(id), secret: text(secret).map(Into::into), ..ClientOptions::default() },
+    )
 }
 
 #[test]
 fn ids_and_secrets_can_be_given() {
-    let mut cluster = Cluster::strangers(1);
-    let made = cluster.ask(0, given("gitea", GIVEN)).expect("it is free");
-    assert_eq!((made.id.as_str(), made.secret.as_deref().map(String::as_str)), ("gitea", Some(GIVEN)));
+    let mut cluster = Cluster::unpinned(1);
+    let made = cluster.ask(0, given("gitea", SUPPLIED_SECRET)).expect("it is free");
+    assert_eq!((made.id.as_str(), made.secret.as_deref().map(String::as_str)), ("gitea", Some(SUPPLIED_SECRET)));
     let view = &cluster.nodes[0].view;
-    assert_eq!(view.client_secret("gitea").expect("it has one").current, *Sha256::digest(GIVEN));
+    assert_eq!(view.client_secret("gitea").expect("it has one").current, *Sha256::digest(SUPPLIED_SECRET));
     let cases = [
         ("gitea", "", "already exists"),
         ("two words", "", "client_id: must be 1 to"),
@@ -287,10 +292,14 @@ fn a_secret_that_may_be_built_into_an_app_proves_nothing() {
     ];
     for (uri, given, is_provable) in cases {
         let client = built_in(uri, given);
-        assert_eq!((client.is_provable(), client.needs_pkce()), (is_provable, !is_provable), "{uri} {given:?}");
+        assert_eq!(
+            (client.has_private_credentials(), client.needs_pkce()),
+            (is_provable, !is_provable),
+            "{uri} {given:?}"
+        );
     }
-    let mut cluster = Cluster::strangers(1);
-    cluster.ask(0, given("notes", GIVEN)).expect("it is free");
+    let mut cluster = Cluster::unpinned(1);
+    cluster.ask(0, given("notes", SUPPLIED_SECRET)).expect("it is free");
     let is_given = |cluster: &Cluster| cluster.nodes[0].view.get::<Client>("notes").expect("it").has_given_secret;
     assert!(cluster.ask(0, EditClient { id: "notes".into(), profile: json!({ "client_name": "Newer" }) }).is_ok());
     assert_eq!(is_given(&cluster), Some(true));
@@ -299,21 +308,21 @@ fn a_secret_that_may_be_built_into_an_app_proves_nothing() {
 }
 
 #[test]
-fn the_id_of_a_deleted_client_can_be_given_again_and_nothing_of_the_former_one_comes_back() {
-    let mut cluster = Cluster::strangers(1);
-    cluster.ask(0, given("wiki", GIVEN)).expect("it is free");
-    let subjects = [Subject::Client("wiki")];
+fn reused_client_id_inherits_nothing_from_deleted_client() {
+    let mut cluster = Cluster::unpinned(1);
+    cluster.ask(0, given("wiki", SUPPLIED_SECRET)).expect("it is free");
+    let subjects = [CutoffSubject::Client("wiki")];
     let known = cluster.nodes[0].view.cutoffs(&subjects);
     cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it is there");
     assert!(cluster.nodes[0].view.get::<Client>("wiki").is_none());
     cluster.ask(0, given("wiki", "")).expect("it is free again");
     let view = &cluster.nodes[0].view;
-    assert!(view.get::<Client>("wiki").is_some() && view.voids(&subjects, &known));
-    assert_ne!(view.client_secret("wiki").expect("another one").current, *Sha256::digest(GIVEN));
+    assert!(view.get::<Client>("wiki").is_some() && view.is_revoked_by_cutoff(&subjects, &known));
+    assert_ne!(view.client_secret("wiki").expect("another one").current, *Sha256::digest(SUPPLIED_SECRET));
 }
 
 #[test]
-fn of_two_clients_that_got_one_id_apart_the_secret_of_the_other_counts_for_neither() {
+fn concurrent_clients_with_one_id_do_not_share_secrets() {
     let mut cluster = Cluster::of(2);
     cluster.split(0, 1, true);
     let first = cluster.ask(0, given("wiki", "")).expect("it is free here").secret.expect("one");

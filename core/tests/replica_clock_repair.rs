@@ -5,9 +5,9 @@ use std::time::Duration;
 use symbolon_core::admin::SetDisabled;
 use symbolon_core::config::{CLOCK_SETTLING_TIME, CUTOFF_TTL, MAX_CLOCK_CORRECTION};
 use symbolon_core::replica::{Event, Table};
-use symbolon_core::state::{Activity, EntryId, Subject};
+use symbolon_core::state::{Activity, CutoffSubject, EntryId};
 
-use crate::common::cluster::{Cluster, EPOCH_MS, VoidAll, config};
+use crate::common::cluster::{Cluster, EPOCH_MS, RevokeAll, config};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = MAX_CLOCK_CORRECTION.as_millis() as i64;
@@ -18,7 +18,7 @@ const REVOKED: EntryId = EntryId::session([1; 16]);
 fn with_revocation(count: usize) -> Cluster {
     let mut cluster = Cluster::of(count);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3600));
-    cluster.ask(0, VoidAll(vec![(REVOKED, expiry)]));
+    cluster.ask(0, RevokeAll(vec![(REVOKED, expiry)]));
     cluster.run_ms(1_000);
     cluster
 }
@@ -41,8 +41,11 @@ fn assert_healed(cluster: &mut Cluster, case: &str) {
         assert_eq!((cluster.reasons(place), cluster.alarms(place)), (vec![], vec![]), "{case}, node {place}");
         assert!(view.may(Activity::Issue(now)), "{case}");
         assert!(!view.has_expired(now.wall.after(Duration::from_secs(30)), now.wall), "{case}");
-        assert!(view.entries.contains(&REVOKED) && !view.entries.contains(&Subject::Everybody.entry()), "{case}");
-        cluster.define(place, &format!("healed{place}"));
+        assert!(
+            view.entries.contains(&REVOKED) && !view.entries.contains(&CutoffSubject::Everybody.entry()),
+            "{case}"
+        );
+        cluster.define_scope(place, &format!("healed{place}"));
     }
     cluster.run_ms(5_000);
     assert!(cluster.converged(), "{case}");
@@ -122,7 +125,7 @@ fn shared_fast_clock_heals_after_replay_floors_have_risen() {
     set_clocks(&mut cluster, 2, 2 * HOUR_MS);
     for round in 0..10 {
         cluster.run_ms(30_000);
-        cluster.define(round % 2, &format!("fast{round}"));
+        cluster.define_scope(round % 2, &format!("fast{round}"));
     }
     set_clocks(&mut cluster, 2, 0);
     cluster.run_ms(100_000);
@@ -172,7 +175,7 @@ fn revocations_that_every_node_deleted_require_the_operator_on_one_node() {
         cluster.run_ms(100_000);
         for place in 0..count {
             assert_eq!(cluster.reasons(place), [""; 0]);
-            assert!(cluster.nodes[place].view.entries.contains(&Subject::Everybody.entry()));
+            assert!(cluster.nodes[place].view.entries.contains(&CutoffSubject::Everybody.entry()));
         }
     }
 }
@@ -194,7 +197,7 @@ fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
         cluster.reboot(1);
         cluster.run_ms(SETTLED_MS);
         for node in &cluster.nodes {
-            assert!(node.view.entries.expiry(&Subject::User("eva").entry()) >= Some(needed_until));
+            assert!(node.view.entries.expiry(&CutoffSubject::User("eva").entry()) >= Some(needed_until));
         }
     }
 }
@@ -204,13 +207,13 @@ fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
 fn clock_mutants_are_caught() {
     use symbolon_core::mutants::Mutant::*;
 
-    use crate::common::noticed::notices;
+    use crate::common::noticed::assert_catches;
 
-    notices(StableClockDistrusted, node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled);
-    notices(OneVoteOutvotes, in_a_pair_only_the_clock_that_just_booted_yields);
-    notices(ClockVotesNeverExpire, votes_expire_when_the_voters_are_switched_off);
-    notices(ReplayFloorStaysAhead, shared_fast_clock_heals_after_replay_floors_have_risen);
-    notices(PurgeMarkUnchecked, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
-    notices(PurgeIsFinal, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
-    notices(SlowClockShortensCutoffs, cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction);
+    assert_catches(StableClockDistrusted, node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled);
+    assert_catches(OneVoteOutvotes, in_a_pair_only_the_clock_that_just_booted_yields);
+    assert_catches(ClockVotesNeverExpire, votes_expire_when_the_voters_are_switched_off);
+    assert_catches(ReplayFloorStaysAhead, shared_fast_clock_heals_after_replay_floors_have_risen);
+    assert_catches(PurgeMarkUnchecked, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
+    assert_catches(PurgeIsFinal, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
+    assert_catches(SlowClockShortensCutoffs, cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction);
 }

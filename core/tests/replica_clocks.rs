@@ -1,20 +1,20 @@
 //! Tests of clocks: a node with a wrong clock harms only itself, and reports why it does not serve.
 
-use symbolon_core::admin::{CreateClient, Created, PutPlain};
-use symbolon_core::ask::{Unavailable, at_once};
+use symbolon_core::admin::{CreateClient, NewClientCredentials, PutItem};
 use symbolon_core::fault::Reject;
-use symbolon_core::oauth::{Form, IssueToken, Presentation};
+use symbolon_core::oauth::{ClientRequest, Form, IssueToken};
 use symbolon_core::replica::Event;
+use symbolon_core::request::{Unavailable, try_from_view};
 use symbolon_core::state::{CellId, EntryId, Scope};
 
-use crate::common::cluster::{Cluster, VoidAll, scope, shop};
+use crate::common::cluster::{Cluster, RevokeAll, scope, shop};
 
-fn reasons(cluster: &Cluster, place: usize) -> Vec<&'static str> {
-    cluster.nodes[place].view.readiness.reasons.iter().map(|(name, _)| *name).collect()
+fn reasons(cluster: &Cluster, index: usize) -> Vec<&'static str> {
+    cluster.nodes[index].view.readiness.reasons.iter().map(|(name, _)| *name).collect()
 }
 
-fn writes(cluster: &mut Cluster, place: usize) -> bool {
-    let call = cluster.begin(place, scope(&format!("s{}", cluster.elapsed_ms)), None);
+fn writes(cluster: &mut Cluster, index: usize) -> bool {
+    let call = cluster.begin(index, scope(&format!("s{}", cluster.elapsed_ms)), None);
     cluster.run_ms(1);
     match cluster.answers.remove(&call).expect("it is answered at once") {
         (Ok(_), _) => true,
@@ -24,7 +24,7 @@ fn writes(cluster: &mut Cluster, place: usize) -> bool {
 }
 
 #[test]
-fn a_clock_liar_hurts_itself_alone_however_great_the_lie() {
+fn wrong_clock_affects_only_its_own_node() {
     for skew_ms in [30_000, -30_000, 3_600_000, -3_600_000] {
         let mut cluster = Cluster::of(3);
         cluster.run_ms(3_000);
@@ -35,9 +35,9 @@ fn a_clock_liar_hurts_itself_alone_however_great_the_lie() {
         let why = reasons(&cluster, 2);
         assert!(why.contains(&"clock_outvoted"), "{skew_ms}: {why:?}");
         assert!(!writes(&mut cluster, 2));
-        for place in 0..2 {
-            assert_eq!(reasons(&cluster, place), Vec::<&str>::new(), "{skew_ms}");
-            assert!(writes(&mut cluster, place));
+        for index in 0..2 {
+            assert_eq!(reasons(&cluster, index), Vec::<&str>::new(), "{skew_ms}");
+            assert!(writes(&mut cluster, index));
         }
         cluster.nodes[2].skew_ms = 0;
         cluster.run_ms(120_000);
@@ -65,14 +65,14 @@ fn boot_time_of_a_fast_clock_is_corrected_only_after_peers_confirm_the_clock() {
     cluster.run_ms(120_000);
     assert_eq!(cluster.nodes[2].view.booted, true_boot);
     let stale = cluster.rejects(2, 0, Reject::Stale);
-    cluster.define(0, "after.the.correction");
+    cluster.define_scope(0, "after.the.correction");
     cluster.run_ms(5_000);
     assert_eq!(cluster.rejects(2, 0, Reject::Stale), stale);
     cluster.assert_converged();
 }
 
 #[test]
-fn a_step_that_its_peers_confirm_is_forgiven() {
+fn clock_step_confirmed_by_peers_is_accepted() {
     let mut cluster = Cluster::of(3);
     cluster.nodes[0].skew_ms = -9_000;
     cluster.run_ms(60_000);
@@ -85,7 +85,7 @@ fn a_step_that_its_peers_confirm_is_forgiven() {
 }
 
 #[test]
-fn who_is_asked_about_a_clock_in_vain_is_asked_again_soon() {
+fn failed_clock_confirmation_is_retried_soon() {
     let mut cluster = Cluster::of(2);
     cluster.nodes[0].skew_ms = -9_000;
     cluster.run_ms(60_000);
@@ -106,7 +106,7 @@ fn who_is_asked_about_a_clock_in_vain_is_asked_again_soon() {
 
 #[test]
 fn operator_can_accept_the_clock_of_a_lone_node_before_it_has_settled() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(1_000);
     cluster.nodes[0].skew_ms = 60_000;
     cluster.run_ms(30_000);
@@ -132,7 +132,7 @@ fn ops_carry_the_order_in_which_they_were_seen() {
     let mut cluster = Cluster::of(2);
     cluster.nodes[0].skew_ms = 9_000;
     cluster.run_ms(30_000);
-    let read = |text: &str| PutPlain { fields: serde_json::json!({ "description": text }), ..scope("read") };
+    let read = |text: &str| PutItem { fields: serde_json::json!({ "description": text }), ..scope("read") };
     cluster.ask(0, read("ahead")).expect("a good scope");
     cluster.run_ms(100);
     cluster.ask(1, read("behind, but later")).expect("a good scope");
@@ -143,7 +143,7 @@ fn ops_carry_the_order_in_which_they_were_seen() {
 }
 
 #[test]
-fn what_most_clocks_stamped_ahead_is_gone_on_with_once_they_are_right() {
+fn writes_continue_after_a_fast_majority_is_corrected() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(3_000);
     cluster.nodes[0].skew_ms = 600_000;
@@ -158,19 +158,19 @@ fn what_most_clocks_stamped_ahead_is_gone_on_with_once_they_are_right() {
     assert!(writes(&mut cluster, 2), "{:?}", reasons(&cluster, 2));
     cluster.run_ms(5_000);
     cluster.assert_converged();
-    assert!((0..3).all(|place| reasons(&cluster, place).is_empty()));
+    assert!((0..3).all(|index| reasons(&cluster, index).is_empty()));
 }
 
 #[test]
 fn a_node_stops_issuing_at_the_instant_of_a_jump() {
-    let mut cluster = Cluster::strangers(1);
-    let Created { id, secret } = cluster.ask(0, CreateClient(shop())).expect("a good client");
+    let mut cluster = Cluster::unpinned(1);
+    let NewClientCredentials { id, secret } = cluster.ask(0, CreateClient(shop())).expect("a good client");
     let secret = secret.expect("it is confidential");
     let body = format!("grant_type=client_credentials&client_id={id}&client_secret={}", &*secret);
-    let question = IssueToken(Presentation::new(None, Form::parse(body.as_bytes()).expect("a form")));
+    let question = IssueToken(ClientRequest::new(None, Form::parse(body.as_bytes()).expect("a form")));
     let issues = |cluster: &Cluster| {
         let node = &cluster.nodes[0];
-        match at_once(&question, &node.view, cluster.now(0), &node.crypto).expect("the view is enough") {
+        match try_from_view(&question, &node.view, cluster.now(0), &node.crypto).expect("the view is enough") {
             Ok(_) => true,
             Err(error) => {
                 assert_eq!(error.status, 503);
@@ -213,25 +213,25 @@ fn nothing_is_written_before_a_peer_confirms_the_clock() {
 }
 
 #[test]
-fn clocks_that_ran_ahead_find_their_way_back() {
+fn fast_clocks_recover_after_correction() {
     let mut cluster = Cluster::of(3);
     let (ended, hour) = (EntryId::session([1; 16]), std::time::Duration::from_secs(3600));
     let expiry = cluster.now(0).wall.after(hour);
-    cluster.ask(0, VoidAll(vec![(ended, expiry)]));
+    cluster.ask(0, RevokeAll(vec![(ended, expiry)]));
     cluster.run_ms(3_000);
-    for place in [0, 1] {
-        cluster.nodes[place].skew_ms = 2 * 3_600_000;
+    for index in [0, 1] {
+        cluster.nodes[index].skew_ms = 2 * 3_600_000;
     }
     cluster.run_ms(60_000);
-    let holds = |cluster: &Cluster| [0, 1, 2].map(|place| cluster.nodes[place].view.entries.contains(&ended));
+    let holds = |cluster: &Cluster| [0, 1, 2].map(|index| cluster.nodes[index].view.entries.contains(&ended));
     assert_eq!(holds(&cluster), [false, false, true], "most clocks confirm each other, so they purge");
     assert!(writes(&mut cluster, 0));
-    for place in [0, 1] {
-        cluster.nodes[place].skew_ms = 0;
+    for index in [0, 1] {
+        cluster.nodes[index].skew_ms = 0;
     }
     cluster.run_ms(120_000);
     assert_eq!(holds(&cluster), [true; 3], "the one that was right gives it back");
-    assert!((0..3).all(|place| reasons(&cluster, place).is_empty()));
+    assert!((0..3).all(|index| reasons(&cluster, index).is_empty()));
     cluster.begin(0, scope("after"), None);
     let stamp = cluster.nodes[0].view.cells.get(&CellId::of::<Scope>("after")).expect("written").touched();
     assert_eq!(stamp.wall(), cluster.now(0).wall, "its stamps follow its clock again");

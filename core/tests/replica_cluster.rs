@@ -1,14 +1,14 @@
 //! Tests of a few replicas: a change on one reaches all.
 
-use symbolon_core::admin::{DeleteClient, RemovePlain};
+use symbolon_core::admin::{DeleteClient, RemoveItem};
 use symbolon_core::replica::Event;
-use symbolon_core::state::{Client, Kind, Member, Scope, status};
+use symbolon_core::state::{Client, CollectionInfo, CollectionValue, Scope, status};
 
 use crate::common::cluster::Cluster;
 
 #[test]
 fn a_lone_node_is_ready_at_once() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
     assert!(cluster.nodes[0].view.readiness.is_ready(), "{:?}", cluster.nodes[0].view.readiness);
 }
@@ -26,7 +26,7 @@ fn three_nodes_become_ready_and_equal() {
 }
 
 #[test]
-fn a_client_is_everywhere_at_once_and_its_end_too() {
+fn client_creation_and_deletion_replicate_promptly() {
     let mut cluster = Cluster::of(3);
     let id = cluster.create_client(0);
     cluster.run_ms(10);
@@ -43,14 +43,14 @@ fn a_client_is_everywhere_at_once_and_its_end_too() {
 }
 
 #[test]
-fn a_node_knows_which_peers_hold_what_it_holds() {
+fn node_knows_which_peers_are_in_sync() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(5_000);
     let before = cluster.stats(0);
     assert!(before.peers.values().all(|peer| peer.state == Some(before.state)), "{before:?}");
     cluster.split(0, 2, true);
     cluster.split(1, 2, true);
-    cluster.define(0, "read");
+    cluster.define_scope(0, "read");
     cluster.run_ms(60_000);
     let apart = cluster.stats(0);
     let [second, third] = [1, 2].map(|place| &apart.peers[&cluster.nodes[place].view.identity.node]);
@@ -60,7 +60,7 @@ fn a_node_knows_which_peers_hold_what_it_holds() {
 }
 
 #[test]
-fn a_peer_that_is_lost_or_back_is_noticed_soon_while_somebody_watches() {
+fn peer_loss_and_return_are_detected_quickly_while_watched() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(5_000);
     let lost = cluster.nodes[2].view.identity.node;
@@ -80,7 +80,7 @@ fn a_peer_that_is_lost_or_back_is_noticed_soon_while_somebody_watches() {
 }
 
 #[test]
-fn an_equal_cluster_is_quiet() {
+fn converged_cluster_is_idle() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(5_000);
     cluster.frames.clear();
@@ -115,12 +115,12 @@ fn a_frame_with_one_changed_client_is_small() {
 #[test]
 fn a_removed_scope_does_not_come_back() {
     let mut cluster = Cluster::of(3);
-    cluster.define(0, "read");
+    cluster.define_scope(0, "read");
     cluster.run_ms(100);
     cluster.split(0, 2, true);
     cluster.split(1, 2, true);
-    let kind = Kind::of(Scope::COLLECTION).expect("scopes are in the table");
-    cluster.ask(0, RemovePlain { kind, id: "read".into() }).expect("it is there");
+    let kind = CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table");
+    cluster.ask(0, RemoveItem { kind, id: "read".into() }).expect("it is there");
     cluster.run_ms(10_000);
     assert!(cluster.nodes[2].view.get::<Scope>("read").is_some());
     cluster.split(0, 2, false);
@@ -133,7 +133,7 @@ fn a_removed_scope_does_not_come_back() {
 }
 
 #[test]
-fn a_peer_that_speaks_again_is_spoken_to_at_once() {
+fn message_from_a_peer_ends_its_backoff() {
     let mut cluster = Cluster::of(2);
     cluster.kill(1);
     // n1 fails often, and waits longer each time.

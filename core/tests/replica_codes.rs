@@ -3,40 +3,40 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, CreateClient, Created, Password};
-use symbolon_core::ask::{AnyAnswer, Question, typed};
+use symbolon_core::admin::{AddUser, CreateClient, NewClientCredentials, Password};
 use symbolon_core::login::LogIn;
-use symbolon_core::oauth::{Authorization, Authorize, Form, IssueToken, Presentation, challenge};
+use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, challenge};
 use symbolon_core::replica::{CallId, Table};
+use symbolon_core::request::{AnyAnswer, Question, downcast_answer};
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::common::cluster::*;
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-const BACK: &str = "https://app.example/back";
+const REDIRECT_URI: &str = "https://app.example/back";
 
 struct App {
     id: String,
     cookie: String,
 }
 
-/// Three nodes with an app and a person who is signed in.
+/// Three nodes with an app and a signed-in user.
 fn three_nodes(is_strict: bool) -> (Cluster, App) {
     let mut cluster = Cluster::of(3);
-    for place in 0..3 {
-        let mut config = config(&format!("n{}", place + 1));
-        config.name = cluster.nodes[place].view.config.name.clone();
+    for index in 0..3 {
+        let mut config = config(&format!("n{}", index + 1));
+        config.name = cluster.nodes[index].view.config.name.clone();
         config.tokens.strict_codes = is_strict;
-        cluster.reconfigure(place, config);
+        cluster.reconfigure(index, config);
     }
     let app = Client {
         name: "App".into(),
         auth_method: ClientAuthMethod::None,
         grants: ["authorization_code".to_owned()].into(),
-        redirect_uris: vec![BACK.into()],
+        redirect_uris: vec![REDIRECT_URI.into()],
         ..Client::default()
     };
-    let Created { id, .. } = cluster.ask(0, CreateClient(app)).expect("a good client");
+    let NewClientCredentials { id, .. } = cluster.ask(0, CreateClient(app)).expect("a good client");
     let password = Some(Password::Plain("secret".to_owned().into()));
     let eva = AddUser { name: "eva".into(), password, profile: json!({}), groups: BTreeSet::new() };
     cluster.ask(0, eva).expect("a new user");
@@ -60,24 +60,24 @@ fn code(cluster: &mut Cluster, app: &App) -> String {
     code.split('&').next().expect("its value").to_owned()
 }
 
-fn redeem(cluster: &mut Cluster, place: usize, app: &App, code: &str) -> CallId {
+fn redeem(cluster: &mut Cluster, index: usize, app: &App, code: &str) -> CallId {
     let form = format!("grant_type=authorization_code&client_id={}&code={code}&code_verifier={VERIFIER}", app.id);
     let form = Form::parse(form.as_bytes()).expect("a form");
-    cluster.begin(place, IssueToken(Presentation::new(None, form)), None)
+    cluster.begin(index, IssueToken(ClientRequest::new(None, form)), None)
 }
 
 fn status(cluster: &mut Cluster, call: CallId) -> u16 {
     let (answer, _) = cluster.answers.remove(&call).expect("it was answered");
     let answer: AnyAnswer = answer.expect("it was decided");
-    typed::<IssueToken>(answer).map_or_else(|error| error.status, |_| 200)
+    downcast_answer::<IssueToken>(answer).map_or_else(|error| error.status, |_| 200)
 }
 
 #[test]
-fn of_two_uses_at_one_time_at_most_one_counts() {
+fn at_most_one_concurrent_redemption_succeeds() {
     let (mut cluster, app) = three_nodes(true);
     for _ in 0..10 {
         let code = code(&mut cluster, &app);
-        let calls = [1, 2].map(|place| redeem(&mut cluster, place, &app, &code));
+        let calls = [1, 2].map(|index| redeem(&mut cluster, index, &app, &code));
         cluster.run_ms(5_000);
         let served = calls.into_iter().filter(|call| status(&mut cluster, *call) == 200).count();
         assert!(served <= 1, "both were served");
@@ -89,7 +89,7 @@ fn of_two_uses_at_one_time_at_most_one_counts() {
 }
 
 #[test]
-fn a_minority_gives_nothing_for_a_code() {
+fn minority_partition_cannot_redeem_a_code() {
     for is_strict in [true, false] {
         let (mut cluster, app) = three_nodes(is_strict);
         let codes = [code(&mut cluster, &app), code(&mut cluster, &app)];
@@ -97,7 +97,7 @@ fn a_minority_gives_nothing_for_a_code() {
         cluster.split(0, 1, true);
         cluster.split(0, 2, true);
         let [alone, most] =
-            [(0, &codes[0]), (1, &codes[1])].map(|(place, code)| redeem(&mut cluster, place, &app, code));
+            [(0, &codes[0]), (1, &codes[1])].map(|(index, code)| redeem(&mut cluster, index, &app, code));
         cluster.run_ms(5_000);
         assert_eq!(status(&mut cluster, alone), if is_strict { 503 } else { 200 });
         assert_eq!(status(&mut cluster, most), 200);
@@ -105,7 +105,7 @@ fn a_minority_gives_nothing_for_a_code() {
 }
 
 #[test]
-fn the_use_of_a_code_leaves_a_line_in_the_trail() {
+fn code_redemption_is_audited() {
     for is_strict in [true, false] {
         let (mut cluster, app) = three_nodes(is_strict);
         let code = code(&mut cluster, &app);

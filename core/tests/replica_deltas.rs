@@ -2,80 +2,82 @@
 
 use std::time::Duration;
 
-use symbolon_core::admin::{DeleteClient, EditClient, RemovePlain};
+use symbolon_core::admin::{DeleteClient, EditClient, RemoveItem};
 use symbolon_core::config::{MAX_PART_BYTES, MAX_PART_CELLS};
 use symbolon_core::replica::{Event, Fact};
-use symbolon_core::state::{CellId, Client, Collection, EntryId, Kind, Member, Scope, Value, status};
+use symbolon_core::state::{
+    CellId, Client, Collection, CollectionInfo, CollectionValue, EntryId, Scope, Value, status,
+};
 
-use crate::common::cluster::{Cluster, VoidAll, Weather, scope};
+use crate::common::cluster::{Cluster, FaultProfile, RevokeAll, scope};
 
-fn define_many(cluster: &mut Cluster, place: usize, names: std::ops::Range<usize>) {
+fn define_many(cluster: &mut Cluster, index: usize, names: std::ops::Range<usize>) {
     for n in names {
-        cluster.begin(place, scope(&format!("scope-{n:06}")), None);
+        cluster.begin(index, scope(&format!("scope-{n:06}")), None);
     }
 }
 
-fn removal(name: &str) -> RemovePlain {
-    RemovePlain { kind: Kind::of(Scope::COLLECTION).expect("scopes are in the table"), id: name.into() }
+fn removal(name: &str) -> RemoveItem {
+    RemoveItem { kind: CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table"), id: name.into() }
 }
 
-fn remove(cluster: &mut Cluster, place: usize, name: &str) {
-    cluster.ask(place, removal(name)).expect("it is there");
+fn remove(cluster: &mut Cluster, index: usize, name: &str) {
+    cluster.ask(index, removal(name)).expect("it is there");
 }
 
-fn isolate(cluster: &mut Cluster, place: usize, apart: bool) {
-    for other in (0..cluster.nodes.len()).filter(|other| *other != place) {
-        cluster.split(place, other, apart);
+fn isolate(cluster: &mut Cluster, index: usize, apart: bool) {
+    for other in (0..cluster.nodes.len()).filter(|other| *other != index) {
+        cluster.split(index, other, apart);
     }
 }
 
-fn empties(cluster: &Cluster, place: usize) -> usize {
-    cluster.nodes[place].view.cells.len() - cluster.nodes[place].view.cells.live_len()
+fn tombstones(cluster: &Cluster, index: usize) -> usize {
+    cluster.nodes[index].view.cells.len() - cluster.nodes[index].view.cells.live_len()
 }
 
 #[test]
-fn removed_cells_leave_when_all_have_acknowledged_them() {
+fn tombstones_are_dropped_once_all_peers_acknowledge_them() {
     let mut cluster = Cluster::of(3);
     for n in 0..20 {
-        cluster.define(0, &format!("s{n}"));
+        cluster.define_scope(0, &format!("s{n}"));
     }
     cluster.run_ms(50);
     for n in 0..20 {
         remove(&mut cluster, n % 3, &format!("s{n}"));
     }
     cluster.run_ms(70_000);
-    for place in 0..3 {
-        assert_eq!(empties(&cluster, place), 0, "{place}");
+    for index in 0..3 {
+        assert_eq!(tombstones(&cluster, index), 0, "{index}");
     }
     cluster.assert_converged();
 }
 
 #[test]
-fn what_was_denied_and_removed_while_a_peer_was_away_stays_so() {
+fn denials_and_removals_survive_a_returning_peer() {
     for horizon_passes in [false, true] {
         let mut cluster = Cluster::of(3);
         let id = cluster.create_client(0);
-        cluster.define(0, "read");
+        cluster.define_scope(0, "read");
         cluster.run_ms(1_000);
         isolate(&mut cluster, 2, true);
         // The partitioned node edits a client that the others delete.
         let profile = serde_json::json!({ "client_name": "renamed" });
         cluster.ask(2, EditClient { id: id.clone(), profile }).expect("it is there");
-        cluster.define(2, "written-while-away");
+        cluster.define_scope(2, "written-while-away");
         cluster.ask(0, DeleteClient { id: id.clone() }).expect("it is there");
         remove(&mut cluster, 1, "read");
         if horizon_passes {
             let mut config = (*cluster.nodes[0].config).clone();
             config.gossip.remove_horizon = Duration::from_secs(60);
-            for place in 0..2 {
-                cluster.reconfigure(place, config.clone());
+            for index in 0..2 {
+                cluster.reconfigure(index, config.clone());
             }
             cluster.run_ms(120_000);
-            assert_eq!(empties(&cluster, 0), 0, "dropped by the horizon");
+            assert_eq!(tombstones(&cluster, 0), 0, "dropped by the horizon");
             assert!(!cluster.nodes[0].view.cells.floor().is_empty());
         } else {
             cluster.run_ms(120_000);
-            assert!(empties(&cluster, 0) > 0, "kept for the one that is away");
+            assert!(tombstones(&cluster, 0) > 0, "kept for the one that is away");
         }
         isolate(&mut cluster, 2, false);
         cluster.nodes[2].facts.clear();
@@ -96,18 +98,18 @@ fn what_was_denied_and_removed_while_a_peer_was_away_stays_so() {
 }
 
 #[test]
-fn a_joiner_catches_up_in_parts_while_all_write_on() {
+fn joining_node_catches_up_in_parts_during_writes() {
     const SCOPES: usize = 9_000;
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
     define_many(&mut cluster, 0, 0..SCOPES);
     const { assert!(SCOPES > 2 * MAX_PART_CELLS, "more than two parts") };
     cluster.add("n2");
     cluster.frames.clear();
-    cluster.seed_all();
+    cluster.pin_all();
     for n in 0..20 {
-        cluster.define(0, &format!("more-{n}"));
-        cluster.define(1, &format!("joined-{n}"));
+        cluster.define_scope(0, &format!("more-{n}"));
+        cluster.define_scope(1, &format!("joined-{n}"));
         cluster.run_ms(20);
     }
     cluster.run_ms(20_000);
@@ -121,18 +123,18 @@ fn a_joiner_catches_up_in_parts_while_all_write_on() {
 }
 
 #[test]
-fn a_transfer_that_breaks_at_every_part_goes_on_where_it_broke() {
+fn interrupted_transfer_resumes_at_the_failed_part() {
     const SCOPES: usize = 13_000;
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
     define_many(&mut cluster, 0, 0..SCOPES);
     cluster.add("n2");
     cluster.frames.clear();
-    cluster.seed_all();
+    cluster.pin_all();
     // Every third frame to the joining node is silently dropped, so each part fails sooner or later.
-    cluster.weather = Some(Weather::new(3, 330, 0, 5));
+    cluster.weather = Some(FaultProfile::new(3, 330, 0, 5));
     for n in 0..30 {
-        cluster.define(0, &format!("more-{n}"));
+        cluster.define_scope(0, &format!("more-{n}"));
         cluster.run_ms(5_000);
     }
     cluster.weather = None;
@@ -143,12 +145,12 @@ fn a_transfer_that_breaks_at_every_part_goes_on_where_it_broke() {
 }
 
 #[test]
-fn a_unit_whose_receiver_vanished_is_given_up_and_cut_anew() {
-    let mut cluster = Cluster::strangers(1);
+fn delta_is_abandoned_and_rebuilt_when_its_receiver_disappears() {
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
     define_many(&mut cluster, 0, 0..9_000);
     cluster.add("n2");
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(2);
     cluster.split(0, 1, true);
     cluster.run_ms(300_000);
@@ -165,8 +167,8 @@ fn a_lost_push_and_a_lost_reply_are_found_within_a_heartbeat() {
         cluster.run_ms(10_000);
         cluster.silent.insert(link);
         let expiry = cluster.now(0).wall.after(Duration::from_secs(600));
-        cluster.define(0, "pushed");
-        cluster.ask(0, VoidAll(vec![(EntryId::session([1; 16]), expiry)]));
+        cluster.define_scope(0, "pushed");
+        cluster.ask(0, RevokeAll(vec![(EntryId::session([1; 16]), expiry)]));
         cluster.run_ms(50);
         cluster.silent.clear();
         cluster.run_ms(cluster.nodes[0].config.gossip.heartbeat.as_millis() as u64);
@@ -177,17 +179,17 @@ fn a_lost_push_and_a_lost_reply_are_found_within_a_heartbeat() {
 }
 
 #[test]
-fn whatever_the_weather_all_end_equal_and_quiet() {
+fn cluster_converges_and_idles_despite_network_faults() {
     for seed in 0..12 {
         let mut cluster = Cluster::of(3);
-        cluster.weather = Some(Weather::new(seed, 150, 100, 40));
+        cluster.weather = Some(FaultProfile::new(seed, 150, 100, 40));
         for n in 0..25 {
             let last = &cluster.nodes[2];
             let up = if last.replica.is_some() && last.view.readiness.is_ready() { 3 } else { 2 };
-            let place = (n + usize::from(seed)) % up;
-            cluster.define(place, &format!("s{}", n % 7));
+            let index = (n + usize::from(seed)) % up;
+            cluster.define_scope(index, &format!("s{}", n % 7));
             if n % 4 == 0 {
-                let other = (place + 1) % up;
+                let other = (index + 1) % up;
                 let call = cluster.begin(other, removal(&format!("s{}", n % 5)), None);
                 cluster.answers.remove(&call);
             }
@@ -216,7 +218,7 @@ fn whatever_the_weather_all_end_equal_and_quiet() {
 fn the_same_script_gives_the_same_frames() {
     let play = || {
         let mut cluster = Cluster::of(3);
-        cluster.weather = Some(Weather::new(9, 100, 50, 20));
+        cluster.weather = Some(FaultProfile::new(9, 100, 50, 20));
         for n in 0..10 {
             cluster.create_client(n % 3);
             cluster.run_ms(500);
@@ -227,7 +229,7 @@ fn the_same_script_gives_the_same_frames() {
 }
 
 #[test]
-fn what_this_build_cannot_read_is_passed_on_and_kept_bit_for_bit() {
+fn unknown_data_is_stored_and_relayed_unchanged() {
     use symbolon_core::crdt::{Cell, Dot, Hlc, Op};
     use symbolon_core::wire::message;
     let mut cluster = Cluster::of(3);
@@ -247,9 +249,9 @@ fn what_this_build_cannot_read_is_passed_on_and_kept_bit_for_bit() {
     let mut message = cluster.message(0, 1);
     message.changes.push((cluster.replica_id(0), seq + 2));
     let marks = vec![cluster.mark(0, seq + 2)];
-    message.part = Some(message::Part { cells, ..crate::common::forger::part(0, true, marks) });
+    message.part = Some(message::DeltaPart { cells, ..crate::common::forger::part(0, true, marks) });
     cluster.kill(0);
-    cluster.say(0, 1, message).expect("a later version may say more");
+    cluster.send_as(0, 1, message).expect("a later version may say more");
     cluster.run_ms(40_000);
     cluster.kill(2);
     cluster.boot(2).expect("its disk is sound");

@@ -3,7 +3,7 @@
 
 use imbl::OrdMap;
 use symbolon_core::crdt::{BUCKETS, Digest, Incarnation};
-use symbolon_core::gossip::{Incoming, Local, Peer};
+use symbolon_core::gossip::{IncomingMessage, LocalState, Peer};
 use symbolon_core::state::View;
 use symbolon_core::time::Tick;
 use symbolon_core::wire::message::Message;
@@ -13,7 +13,7 @@ use crate::common::cluster::Cluster;
 const OWN: Incarnation = Incarnation(7);
 
 /// The message of a peer that has the same state as this view.
-fn said(view: &View, digest: Digest, buckets: &[Digest]) -> Message {
+fn message_for(view: &View, digest: Digest, buckets: &[Digest]) -> Message {
     Message {
         number: 1,
         your_incarnation: OWN,
@@ -25,9 +25,9 @@ fn said(view: &View, digest: Digest, buckets: &[Digest]) -> Message {
     }
 }
 
-fn hear(peer: &mut Peer, view: &View, message: Message) -> bool {
+fn receive(peer: &mut Peer, view: &View, message: Message) -> bool {
     let marks = OrdMap::new();
-    let local = Local {
+    let local = LocalState {
         view,
         number: 1,
         record_digest: Digest::default(),
@@ -38,13 +38,13 @@ fn hear(peer: &mut Peer, view: &View, message: Message) -> bool {
         awaits_confirmation: false,
         now: Tick(0),
     };
-    let incoming = Incoming { incarnation: Incarnation(3), own: OWN, message, now: Tick(0) };
+    let incoming = IncomingMessage { incarnation: Incarnation(3), own: OWN, message, now: Tick(0) };
     let heard = peer.receive(incoming).expect("it contradicts nothing");
     peer.compare(&local, &heard.after)
 }
 
 #[test]
-fn other_cells_under_equal_vectors_are_an_alarm_that_names_how_much_differs() {
+fn different_cells_with_equal_vectors_raise_a_divergence_alarm() {
     let mut cluster = Cluster::of(1);
     for _ in 0..20 {
         cluster.create_client(0);
@@ -53,17 +53,17 @@ fn other_cells_under_equal_vectors_are_an_alarm_that_names_how_much_differs() {
     let node = cluster.nodes[0].keys.node();
     let mut peer = Peer::new(node, "https://peer".into(), Tick(0));
     let ours = view.cells.buckets();
-    assert!(!hear(&mut peer, &view, said(&view, view.cells.root(), &[])));
+    assert!(!receive(&mut peer, &view, message_for(&view, view.cells.root(), &[])));
 
-    assert!(hear(&mut peer, &view, said(&view, Digest([9; 16]), &[])), "the roots differ");
+    assert!(receive(&mut peer, &view, message_for(&view, Digest([9; 16]), &[])), "the roots differ");
     assert_eq!(peer.stats.diverging_buckets, None, "it has not said its buckets yet");
     let mut theirs = ours.to_vec();
     assert_eq!(theirs.len(), BUCKETS);
     theirs[3] = Digest([1; 16]);
     theirs[200] = Digest([2; 16]);
-    assert!(hear(&mut peer, &view, said(&view, Digest([9; 16]), &theirs)));
+    assert!(receive(&mut peer, &view, message_for(&view, Digest([9; 16]), &theirs)));
     assert_eq!(peer.stats.diverging_buckets, Some(2));
 
-    assert!(!hear(&mut peer, &view, said(&view, view.cells.root(), &[])), "the same again");
+    assert!(!receive(&mut peer, &view, message_for(&view, view.cells.root(), &[])), "the same again");
     assert_eq!(peer.stats.diverging_buckets, None);
 }

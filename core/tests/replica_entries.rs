@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use symbolon_core::admin::EndSessions;
-use symbolon_core::ask::{Change, Context, Holders, Outcome, Question, WriteConcern, at_once};
 use symbolon_core::config::{CUTOFF_TTL, MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MAX_VOIDED};
 use symbolon_core::crdt::{EPOCH_MS, MAX_ARRIVALS_AT_ONCE};
 use symbolon_core::login::{LogIn, OpenSession};
-use symbolon_core::state::{EntryId, EntryValue, GrantId, Subject};
+use symbolon_core::request::{Change, Context, Outcome, Question, RequiredAcks, WriteConcern, try_from_view};
+use symbolon_core::state::{CutoffSubject, EntryId, EntryValue, GrantId};
 use symbolon_core::time::Wall;
 
-use crate::common::cluster::{Cluster, VoidAll};
+use crate::common::cluster::{Cluster, RevokeAll};
 
 fn session(n: u64) -> EntryId {
     let mut id = [0; 16];
@@ -18,23 +18,23 @@ fn session(n: u64) -> EntryId {
     EntryId::session(id)
 }
 
-fn revoke(cluster: &mut Cluster, place: usize, ids: std::ops::Range<u64>, within: Duration) {
-    let expiry = cluster.now(place).wall.after(within);
-    cluster.ask(place, VoidAll(ids.map(|n| (session(n), expiry)).collect()));
+fn revoke(cluster: &mut Cluster, index: usize, ids: std::ops::Range<u64>, within: Duration) {
+    let expiry = cluster.now(index).wall.after(within);
+    cluster.ask(index, RevokeAll(ids.map(|n| (session(n), expiry)).collect()));
 }
 
-fn held(cluster: &Cluster) -> Vec<usize> {
+fn entry_counts(cluster: &Cluster) -> Vec<usize> {
     cluster.nodes.iter().map(|node| node.view.entries.len()).collect()
 }
 
 #[test]
-fn what_is_revoked_anywhere_is_revoked_everywhere() {
+fn revocation_replicates_to_all_nodes() {
     let mut cluster = Cluster::of(3);
-    for place in 0..3 {
-        revoke(&mut cluster, place, place as u64 * 10..place as u64 * 10 + 10, Duration::from_secs(600));
+    for index in 0..3 {
+        revoke(&mut cluster, index, index as u64 * 10..index as u64 * 10 + 10, Duration::from_secs(600));
     }
     cluster.run_ms(1_000);
-    assert_eq!(held(&cluster), [30, 30, 30]);
+    assert_eq!(entry_counts(&cluster), [30, 30, 30]);
 }
 
 #[test]
@@ -51,18 +51,18 @@ fn an_epoch_larger_than_a_frame_arrives_whole_after_losses() {
     cluster.run_ms(60_000);
     cluster.silent.clear();
     cluster.run_ms(120_000);
-    assert_eq!(held(&cluster), [many as usize + 5; 2]);
+    assert_eq!(entry_counts(&cluster), [many as usize + 5; 2]);
 }
 
 #[test]
-fn a_revocation_that_only_a_lost_reply_carried_is_not_said_to_be_held() {
+fn revocation_in_a_lost_reply_is_not_reported_as_replicated() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(5_000);
     // The first node receives requests, but its own requests and replies are lost.
     cluster.silent.insert((0, 1));
     let expiry = cluster.now(0).wall.after(Duration::from_secs(600));
-    let concern = WriteConcern { holders: Holders::AtLeast(1), within: Duration::from_secs(70) };
-    let call = cluster.begin(0, VoidAll(vec![(session(1), expiry)]), Some(concern));
+    let concern = WriteConcern { holders: RequiredAcks::AtLeast(1), within: Duration::from_secs(70) };
+    let call = cluster.begin(0, RevokeAll(vec![(session(1), expiry)]), Some(concern));
     cluster.run_ms(69_000);
     assert!(!cluster.answers.contains_key(&call));
     cluster.run_ms(2_000);
@@ -71,14 +71,14 @@ fn a_revocation_that_only_a_lost_reply_carried_is_not_said_to_be_held() {
 }
 
 #[test]
-fn they_leave_by_each_nodes_own_clock_and_for_ever() {
+fn revocations_expire_permanently_by_each_nodes_clock() {
     let mut cluster = Cluster::of(2);
     revoke(&mut cluster, 0, 0..5, Duration::from_secs(60));
     cluster.run_ms(1_000);
     let expiry = cluster.nodes[0].view.entries.iter().next().expect("held").0;
-    assert_eq!(held(&cluster), [5, 5]);
+    assert_eq!(entry_counts(&cluster), [5, 5]);
     cluster.run_ms(2 * EPOCH_MS);
-    assert_eq!(held(&cluster), [0, 0]);
+    assert_eq!(entry_counts(&cluster), [0, 0]);
     assert!(cluster.nodes.iter().all(|node| node.view.entries.is_expired_for_ever(expiry)));
     // A clock that steps back across a reboot revives no expired entry.
     cluster.kill(0);
@@ -89,7 +89,7 @@ fn they_leave_by_each_nodes_own_clock_and_for_ever() {
 }
 
 #[test]
-fn equal_nodes_stay_quiet_while_revocations_leave() {
+fn converged_nodes_stay_idle_while_revocations_expire() {
     let mut cluster = Cluster::of(3);
     for n in 0..30 {
         revoke(&mut cluster, n % 3, n as u64 * 10..n as u64 * 10 + 10, Duration::from_secs(60 + 60 * n as u64));
@@ -97,7 +97,7 @@ fn equal_nodes_stay_quiet_while_revocations_leave() {
     cluster.run_ms(30_000);
     cluster.frames.clear();
     cluster.run_ms(5 * EPOCH_MS);
-    assert_eq!(held(&cluster), [0, 0, 0]);
+    assert_eq!(entry_counts(&cluster), [0, 0, 0]);
     let bytes: usize = cluster.frames.iter().map(|(_, _, frame)| frame.len()).sum();
     let rate = 2 * bytes / 3 / (5 * EPOCH_MS as usize / 1000);
     assert!(rate < 400, "{rate} bytes a second and node");
@@ -106,15 +106,15 @@ fn equal_nodes_stay_quiet_while_revocations_leave() {
 #[test]
 fn all_sessions_of_a_user_end_and_the_next_one_begins() {
     let mut cluster = Cluster::of(2);
-    let login = |cluster: &mut Cluster, place| {
+    let login = |cluster: &mut Cluster, index| {
         let password = "alice123".to_owned().into();
-        let passed = cluster.ask(place, LogIn { username: "alice".into(), password }).expect("the password is right");
+        let passed = cluster.ask(index, LogIn { username: "alice".into(), password }).expect("the password is right");
         passed.signed_in().expect("she has no second factor").cookie
     };
-    let is_open = |cluster: &Cluster, place: usize, cookie: &str| {
-        let node = &cluster.nodes[place];
+    let is_open = |cluster: &Cluster, index: usize, cookie: &str| {
+        let node = &cluster.nodes[index];
         let question = OpenSession { cookie: cookie.to_owned().into() };
-        at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|session| session.is_ok())
+        try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
     };
     cluster.run_ms(5_000);
     // The second node's clock runs ahead, within the budget.
@@ -125,18 +125,18 @@ fn all_sessions_of_a_user_end_and_the_next_one_begins() {
     cluster.ask(0, EndSessions { user: "alice".into() }).expect("a user");
     cluster.run_ms(100);
     assert!(!is_open(&cluster, 1, &before), "a clock that runs ahead saves no session");
-    for place in 0..2 {
-        let after = login(&mut cluster, place);
+    for index in 0..2 {
+        let after = login(&mut cluster, index);
         assert!(is_open(&cluster, 0, &after) && is_open(&cluster, 1, &after), "a new one is good at once");
     }
 }
 
 /// A question that revokes one entry that a client owns.
-struct VoidOne(u64, Wall);
+struct RevokeOne(u64, Wall);
 
-const SHOP: Subject<'_> = Subject::Client("shop");
+const SHOP: CutoffSubject<'_> = CutoffSubject::Client("shop");
 
-impl Question for VoidOne {
+impl Question for RevokeOne {
     type Answer = ();
 
     const NAME: &'static str = "void_one";
@@ -147,10 +147,10 @@ impl Question for VoidOne {
     }
 }
 
-/// Redeems codes of one person.
+/// Redeems codes for one user.
 struct RedeemAll(std::ops::Range<u32>, Wall);
 
-const EVA: Subject<'_> = Subject::User("eva");
+const EVA: CutoffSubject<'_> = CutoffSubject::User("eva");
 
 impl Question for RedeemAll {
     type Answer = ();
@@ -169,45 +169,48 @@ impl Question for RedeemAll {
 }
 
 #[test]
-fn a_person_for_whom_too_many_codes_are_redeemed_is_signed_out() {
+fn user_exceeding_the_redemption_quota_is_signed_out() {
     let mut cluster = Cluster::of(1);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     cluster.ask(0, RedeemAll(0..MAX_REDEEMED, expiry));
     let before = cluster.nodes[0].view.cutoffs(&[EVA]);
     assert!(before.is_empty());
     cluster.ask(0, RedeemAll(MAX_REDEEMED..MAX_REDEEMED + 1, expiry));
-    assert!(cluster.nodes[0].view.voids(&[EVA], &before));
+    assert!(cluster.nodes[0].view.is_revoked_by_cutoff(&[EVA], &before));
 }
 
 #[test]
-fn a_client_that_revokes_too_much_ends_all_that_it_has() {
+fn client_exceeding_the_revocation_quota_is_cut_off() {
     let mut cluster = Cluster::of(2);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     let many = u64::from(MAX_VOIDED);
     for n in 0..many {
-        cluster.ask(0, VoidOne(n, expiry));
+        cluster.ask(0, RevokeOne(n, expiry));
     }
     let before = cluster.nodes[1].view.cutoffs(&[SHOP]);
     assert!(before.is_empty(), "its other tokens are good");
     for n in many..2 * many {
-        cluster.ask(0, VoidOne(n, expiry));
+        cluster.ask(0, RevokeOne(n, expiry));
     }
     cluster.run_ms(1_000);
-    assert_eq!(held(&cluster), [MAX_VOIDED as usize + 1; 2], "one entry stands for all that follow");
+    assert_eq!(entry_counts(&cluster), [MAX_VOIDED as usize + 1; 2], "one entry stands for all that follow");
     for node in &cluster.nodes {
-        assert!(node.view.voids(&[SHOP], &before) && !node.view.voids(&[SHOP], &node.view.cutoffs(&[SHOP])));
+        assert!(
+            node.view.is_revoked_by_cutoff(&[SHOP], &before)
+                && !node.view.is_revoked_by_cutoff(&[SHOP], &node.view.cutoffs(&[SHOP]))
+        );
         let forgotten = node.view.entries.expiry(&SHOP.entry()).expect("it is held");
         assert!(forgotten >= cluster.now(0).wall.after(CUTOFF_TTL - Duration::from_secs(60)), "{forgotten:?}");
     }
 }
 
 #[test]
-fn who_comes_back_empty_hears_of_all_at_once() {
+fn node_with_empty_disk_receives_all_revocations_promptly() {
     let mut cluster = Cluster::of(2);
     let many = 5 * MAX_ARRIVALS_AT_ONCE as u64;
     revoke(&mut cluster, 1, 0..many, Duration::from_secs(3_000));
     cluster.run_ms(5_000);
-    assert_eq!(held(&cluster), [many as usize; 2]);
+    assert_eq!(entry_counts(&cluster), [many as usize; 2]);
     cluster.kill(0);
     cluster.lose_disk(0);
     cluster.run_ms(1);
@@ -216,5 +219,5 @@ fn who_comes_back_empty_hears_of_all_at_once() {
     cluster.run_ms(1); // A node treats frames sent in the millisecond of its boot as stale.
     cluster.unblock(0);
     cluster.run_ms(100);
-    assert_eq!(held(&cluster), [many as usize; 2], "it asked, and went on until it had them");
+    assert_eq!(entry_counts(&cluster), [many as usize; 2], "it asked, and went on until it had them");
 }

@@ -1,33 +1,33 @@
 //! An expelled node is notified at once, over any open route, and stops serving. Only the cluster key can make it stop.
 
-use symbolon_core::admin::TellRoster;
+use symbolon_core::admin::SubmitStatements;
 use symbolon_core::admission::{self, Standing};
 use symbolon_core::state::{Statement, StatementKind};
 
-use crate::members_common::{Utter, World};
+use crate::members_common::{PublishStatements, World};
 
 /// An expelled node must stop within this time.
 const SOON_MS: u64 = 1_000;
 
-fn serves(world: &World, place: usize) -> bool {
-    world.cluster.nodes[place].view.readiness.is_ready()
+fn serves(world: &World, index: usize) -> bool {
+    world.cluster.nodes[index].view.readiness.is_ready()
 }
 
-fn reasons(world: &World, place: usize) -> Vec<&'static str> {
-    world.cluster.nodes[place].view.readiness.reasons.iter().map(|(name, _)| *name).collect()
+fn reasons(world: &World, index: usize) -> Vec<&'static str> {
+    world.cluster.nodes[index].view.readiness.reasons.iter().map(|(name, _)| *name).collect()
 }
 
 /// Three members that have served for a while, and so have no changes to exchange.
-fn at_rest() -> World {
+fn idle_cluster() -> World {
     let mut world = World::of(3);
     world.cluster.run_ms(60_000);
-    assert!((0..3).all(|place| serves(&world, place)));
+    assert!((0..3).all(|index| serves(&world, index)));
     world
 }
 
 #[test]
-fn a_node_that_is_put_out_gives_nothing_after_a_second() {
-    let mut world = at_rest();
+fn expelled_node_stops_serving_within_a_second() {
+    let mut world = idle_cluster();
     world.expel(0, 2);
     world.cluster.run_ms(SOON_MS);
     assert_eq!(reasons(&world, 2), ["not_a_member"]);
@@ -35,8 +35,8 @@ fn a_node_that_is_put_out_gives_nothing_after_a_second() {
 }
 
 #[test]
-fn it_is_enough_that_one_member_reaches_it() {
-    let mut world = at_rest();
+fn notice_from_one_member_stops_the_expelled_node() {
+    let mut world = idle_cluster();
     world.cluster.split(0, 2, true);
     world.expel(0, 2);
     world.cluster.run_ms(SOON_MS);
@@ -44,8 +44,8 @@ fn it_is_enough_that_one_member_reaches_it() {
 }
 
 #[test]
-fn who_was_away_hears_it_when_it_comes_back() {
-    let mut world = at_rest();
+fn offline_node_learns_of_its_expulsion_on_return() {
+    let mut world = idle_cluster();
     world.cluster.kill(2);
     world.expel(0, 2);
     world.cluster.run_ms(60_000);
@@ -55,14 +55,14 @@ fn who_was_away_hears_it_when_it_comes_back() {
 }
 
 #[test]
-fn where_no_member_can_call_it_the_answer_to_its_next_round_says_so() {
-    let mut world = at_rest();
+fn unreachable_node_learns_of_its_expulsion_from_a_reply() {
+    let mut world = idle_cluster();
     // The third node can call the others, but they cannot reach it.
     world.cluster.cut = [(0, 2), (1, 2)].into();
     world.expel(0, 2);
     world.cluster.run_ms(SOON_MS);
     world.cluster.cut.clear();
-    world.cluster.define(2, "written-apart");
+    world.cluster.define_scope(2, "written-apart");
     world.cluster.run_ms(SOON_MS);
     assert_eq!(reasons(&world, 2), ["not_a_member"]);
     let known = &world.cluster.nodes[0].view.cells;
@@ -70,32 +70,32 @@ fn where_no_member_can_call_it_the_answer_to_its_next_round_says_so() {
 }
 
 #[test]
-fn a_member_that_lies_stops_nobody() {
-    let mut world = at_rest();
+fn forged_expulsion_stops_no_node() {
+    let mut world = idle_cluster();
     let (key, liar) = (world.key.public(), world.cluster.nodes[1].keys.clone());
     let wall = world.cluster.now(1).wall;
     let lie = Statement::sign(liar.signer(), &key, (StatementKind::Remove, world.id(2)), None, wall);
-    world.cluster.ask(1, Utter(vec![lie]));
+    world.cluster.ask(1, PublishStatements(vec![lie]));
     world.cluster.run_ms(60_000);
-    assert!((0..3).all(|place| serves(&world, place)));
+    assert!((0..3).all(|index| serves(&world, index)));
 }
 
 #[test]
-fn whom_only_an_expelled_node_brought_in_stops_too() {
-    let mut world = at_rest();
+fn invitee_of_an_expelled_node_also_stops() {
+    let mut world = idle_cluster();
     let guest = world.grow(2);
     world.cluster.run_ms(60_000);
     assert!(serves(&world, guest));
     let out = world.by_key(StatementKind::Remove, world.id(2));
-    world.cluster.ask(0, TellRoster(vec![out])).expect("the key signed it");
+    world.cluster.ask(0, SubmitStatements(vec![out])).expect("the key signed it");
     // The node learns of its expulsion with its next request.
     world.cluster.run_ms(60_000);
     assert_eq!(reasons(&world, guest), ["not_a_member"]);
 }
 
 #[test]
-fn lists_name_who_went_for_a_day() {
-    let mut world = at_rest();
+fn removed_nodes_stay_listed_for_a_day() {
+    let mut world = idle_cluster();
     let out = world.id(2);
     let now = world.cluster.now(0).wall;
     world.expel(0, 2);

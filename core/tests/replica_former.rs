@@ -8,10 +8,10 @@ use symbolon_core::state::EntryId;
 use symbolon_core::testkit::rows;
 use symbolon_core::wire::row;
 
-use crate::common::cluster::{Cluster, Disk, VoidAll};
+use crate::common::cluster::{Cluster, Disk, RevokeAll};
 
 /// The disk as version 1 would have written it. Its only expiring entries were revoked tokens and sessions.
-fn as_former(disk: &Disk) -> Disk {
+fn as_version_1(disk: &Disk) -> Disk {
     let former = |((table, key), value): (&(Table, Vec<u8>), &Vec<u8>)| {
         let (mut key, mut value) = (key.clone(), value.clone());
         match table {
@@ -30,29 +30,29 @@ fn as_former(disk: &Disk) -> Disk {
     disk.iter().filter_map(former).collect()
 }
 
-fn brought_up(disk: &Disk) -> Result<Disk, BootError> {
+fn upgrade(disk: &Disk) -> Result<Disk, BootError> {
     let place = |row: Row| ((row.table, row.key), row.value.unwrap_or_default());
-    rows(disk).map(|row| row.brought_up().map(place)).collect()
+    rows(disk).map(|row| row.upgrade().map(place)).collect()
 }
 
 #[test]
-fn members_that_were_brought_up_by_themselves_agree() {
+fn separately_upgraded_members_converge() {
     let mut cluster = Cluster::of(3);
     let revoked = EntryId::token([7; 16]);
     cluster.split(0, 1, true);
     cluster.split(0, 2, true);
-    cluster.define(0, "written-apart");
-    cluster.define(1, "written-on-the-other-side");
+    cluster.define_scope(0, "written-apart");
+    cluster.define_scope(1, "written-on-the-other-side");
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3600));
-    cluster.ask(0, VoidAll(vec![(revoked, expiry)]));
+    cluster.ask(0, RevokeAll(vec![(revoked, expiry)]));
     cluster.run_ms(1_000);
     for place in 0..3 {
         cluster.kill(place);
-        let former = as_former(&cluster.nodes[place].disk);
+        let former = as_version_1(&cluster.nodes[place].disk);
         cluster.nodes[place].disk = former.clone();
         let refused = cluster.boot(place);
         assert_eq!(refused, Err(BootError::OtherStore { found: 1, known: row::VERSION }), "nobody reads it unseen");
-        cluster.nodes[place].disk = brought_up(&former).expect("each row can be read");
+        cluster.nodes[place].disk = upgrade(&former).expect("each row can be read");
     }
     cluster.split(0, 1, false);
     cluster.split(0, 2, false);
@@ -62,22 +62,19 @@ fn members_that_were_brought_up_by_themselves_agree() {
     for node in &cluster.nodes {
         assert!(node.view.entries.contains(&revoked), "a revocation is never lost");
     }
-    cluster.define(2, "written-afterwards");
+    cluster.define_scope(2, "written-afterwards");
     cluster.run_ms(5_000);
     assert!(cluster.converged());
 }
 
 #[test]
-fn a_row_that_is_none_is_named_and_rows_of_this_version_stay() {
+fn upgrade_reports_malformed_rows_and_keeps_current_ones() {
     let cluster = Cluster::of(1);
     for row in rows(&cluster.nodes[0].disk) {
-        assert_eq!(row.clone().brought_up(), Ok(row));
+        assert_eq!(row.clone().upgrade(), Ok(row));
     }
     let bad = |table, key: &[u8], value: &[u8]| {
-        Row { table, key: key.to_vec(), value: Some(value.to_vec()) }
-            .brought_up()
-            .expect_err("it is none")
-            .to_string()
+        Row { table, key: key.to_vec(), value: Some(value.to_vec()) }.upgrade().expect_err("it is none").to_string()
     };
     for (key, value) in [(&[2; 17][..], &[0x82, 1, 0][..]), (&[0; 16], &[0x82, 1, 0]), (&[0; 17], &[0x82, 1])] {
         assert!(bad(Table::Expiring, key, value).contains("cannot read a row of table expiring"));

@@ -15,10 +15,10 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Event, Fact, IdentityKeys};
 use symbolon_core::state::{CellId, EntryId, EntryKind, EntryValue, Scope, Value};
 use symbolon_core::time::Wall;
-use symbolon_core::wire::message::{self, Arrival, Body, Message};
+use symbolon_core::wire::message::{self, Body, Message, WireEntry};
 use symbolon_core::wire::record;
 
-use crate::common::cluster::{Cluster, VoidAll, scope};
+use crate::common::cluster::{Cluster, RevokeAll, scope};
 use crate::common::forger::part;
 
 /// Two nodes that know each other and are at rest.
@@ -30,7 +30,7 @@ fn pair() -> Cluster {
 
 /// Asserts that the frame is refused for this reason, is counted, and changes nothing. `counts_for_peer` is whether the
 /// refusal is attributed to the peer that the frame names.
-fn refused(cluster: &mut Cluster, frame: Vec<u8>, reason: Reject, counts_for_peer: bool) {
+fn assert_refused(cluster: &mut Cluster, frame: Vec<u8>, reason: Reject, counts_for_peer: bool) {
     let before = cluster.fingerprint(0);
     let counted = cluster.rejects(0, 1, reason);
     let facts = cluster.nodes[0].facts.len();
@@ -58,21 +58,21 @@ fn packet(cluster: &Cluster) -> Packet {
 }
 
 #[test]
-fn an_honest_frame_is_taken_once() {
+fn valid_frame_is_accepted_once() {
     let mut cluster = pair();
     let frame = cluster.frame(1, 0, &packet(&cluster));
     assert!(cluster.inject(0, frame.clone()).is_ok());
-    refused(&mut cluster, frame, Reject::Replayed, true);
+    assert_refused(&mut cluster, frame, Reject::Replayed, true);
 }
 
 #[test]
-fn what_is_no_frame_is_refused() {
+fn malformed_frame_is_rejected() {
     let mut cluster = pair();
     let frame = cluster.frame(1, 0, &packet(&cluster));
-    refused(&mut cluster, vec![0x30; MAX_FRAME_BYTES + 1], Reject::Oversized, false);
-    refused(&mut cluster, Vec::new(), Reject::Malformed, false);
+    assert_refused(&mut cluster, vec![0x30; MAX_FRAME_BYTES + 1], Reject::Oversized, false);
+    assert_refused(&mut cluster, Vec::new(), Reject::Malformed, false);
     for len in [1, 100, frame.len() / 2, frame.len() - 1] {
-        refused(&mut cluster, frame[..len].to_vec(), Reject::Malformed, false);
+        assert_refused(&mut cluster, frame[..len].to_vec(), Reject::Malformed, false);
     }
 }
 
@@ -91,34 +91,34 @@ fn no_flipped_bit_gets_through() {
 }
 
 #[test]
-fn strangers_are_not_heard() {
+fn unknown_sender_is_rejected() {
     let mut cluster = pair();
     let stranger = IdentityKeys::generate(&soft::crypto(Arc::new(SeededRandom::new([99; 32]))));
     let mut foreign = packet(&cluster);
     foreign.sender = stranger.node().0;
     let frame = cluster.seal_as(&stranger, 0, &foreign);
-    refused(&mut cluster, frame, Reject::UnknownSender, false);
+    assert_refused(&mut cluster, frame, Reject::UnknownSender, false);
 }
 
 #[test]
-fn who_is_not_on_the_allowlist_is_not_heard() {
+fn sender_outside_the_allowlist_is_rejected() {
     let mut cluster = pair();
     let mut config = (*cluster.nodes[0].config).clone();
     config.allowed_nodes = ["n7".to_owned()].into();
     cluster.handle(0, Event::Reconfigure(Arc::new(config)));
     let frame = cluster.frame(1, 0, &packet(&cluster));
-    refused(&mut cluster, frame, Reject::NotAdmitted, true);
+    assert_refused(&mut cluster, frame, Reject::NotAdmitted, true);
     let second = cluster.nodes[1].keys.node();
     let keys = &cluster.nodes[0].view.token_keys;
     assert!(!keys.is_empty() && keys.values().all(|key| key.owner != second), "nor do its token keys count");
 }
 
 #[test]
-fn a_copied_key_id_accuses_nobody() {
+fn frame_with_copied_key_id_is_not_attributed_to_the_peer() {
     let mut cluster = pair();
     let mut junk = cluster.frame(1, 0, &packet(&cluster));
     *junk.last_mut().expect("the signature comes last") ^= 1;
-    refused(&mut cluster, junk.clone(), Reject::BadSignature, false);
+    assert_refused(&mut cluster, junk.clone(), Reject::BadSignature, false);
     let told = |fact: &&Fact| matches!(fact, Fact::Rejected { reason: Reject::BadSignature, .. });
     let fact = cluster.nodes[0].facts.iter().find(told).expect("it was refused");
     assert_eq!(*fact, Fact::Rejected { from: None, reason: Reject::BadSignature });
@@ -127,12 +127,12 @@ fn a_copied_key_id_accuses_nobody() {
     let mut config = (*cluster.nodes[0].config).clone();
     config.allowed_nodes = ["n7".to_owned()].into();
     cluster.handle(0, Event::Reconfigure(Arc::new(config)));
-    refused(&mut cluster, junk, Reject::NotAdmitted, false);
+    assert_refused(&mut cluster, junk, Reject::NotAdmitted, false);
     assert_eq!(cluster.stats(0).unproven, 2);
 }
 
 #[test]
-fn a_packet_for_somebody_else_is_refused() {
+fn packet_for_another_receiver_is_rejected() {
     let mut cluster = pair();
     let id = [7; 16];
     for mismatched in [
@@ -142,14 +142,14 @@ fn a_packet_for_somebody_else_is_refused() {
         Packet { purpose: Purpose::SyncReply, ..packet(&cluster) },
     ] {
         let frame = cluster.frame(1, 0, &mismatched);
-        refused(&mut cluster, frame, Reject::Mismatched, true);
+        assert_refused(&mut cluster, frame, Reject::Mismatched, true);
     }
     let sealed_to_itself = cluster.seal_as(&cluster.nodes[1].keys, 1, &packet(&cluster));
-    refused(&mut cluster, sealed_to_itself, Reject::NotForUs, true);
+    assert_refused(&mut cluster, sealed_to_itself, Reject::NotForUs, true);
 }
 
 #[test]
-fn a_refusal_is_no_question() {
+fn refusal_is_rejected_as_a_request() {
     let mut cluster = pair();
     let refusal = message::FrameRefusal {
         reason: Reject::ClockDrift,
@@ -158,11 +158,11 @@ fn a_refusal_is_no_question() {
         is_clock_unproven: false,
     };
     let frame = cluster.frame(1, 0, &cluster.packet(1, 0, message::encode(&Body::Refusal(refusal))));
-    refused(&mut cluster, frame, Reject::Mismatched, true);
+    assert_refused(&mut cluster, frame, Reject::Mismatched, true);
 }
 
 #[test]
-fn time_is_judged_both_ways() {
+fn past_and_future_timestamps_are_rejected() {
     let mut cluster = pair();
     let now = cluster.now(0).wall;
     let drift = cluster.nodes[0].config.gossip.max_clock_drift;
@@ -174,39 +174,39 @@ fn time_is_judged_both_ways() {
         (now.before(drift + second), Reject::ClockDrift),
     ] {
         let frame = cluster.frame(1, 0, &Packet { sent, ..packet(&cluster) });
-        refused(&mut cluster, frame, reason, true);
+        assert_refused(&mut cluster, frame, reason, true);
     }
     assert!(cluster.nodes[0].view.readiness.is_ready(), "a frame that was kept back says nothing about clocks");
 }
 
 #[test]
-fn a_former_incarnation_is_told_so() {
+fn former_incarnation_is_refused_as_superseded() {
     let mut cluster = pair();
     let incarnation = packet(&cluster).incarnation - 1;
     let frame = cluster.frame(1, 0, &Packet { incarnation, ..packet(&cluster) });
-    refused(&mut cluster, frame, Reject::Superseded, true);
+    assert_refused(&mut cluster, frame, Reject::Superseded, true);
 }
 
 #[test]
-fn another_version_and_garbage_have_their_own_names() {
+fn unknown_version_and_garbage_have_distinct_reasons() {
     let mut cluster = pair();
     let mut newer = body(cluster.message(1, 0));
     newer[1] = message::VERSION + 1;
     let frame = cluster.frame(1, 0, &cluster.packet(1, 0, newer));
-    refused(&mut cluster, frame, Reject::Version, true);
+    assert_refused(&mut cluster, frame, Reject::Version, true);
     let frame = cluster.frame(1, 0, &cluster.packet(1, 0, b"garbage".to_vec()));
-    refused(&mut cluster, frame, Reject::Malformed, true);
+    assert_refused(&mut cluster, frame, Reject::Malformed, true);
 }
 
 #[test]
-fn a_message_for_a_former_life_is_heard_for_its_senders_state_alone() {
+fn message_for_former_incarnation_updates_only_the_senders_state() {
     let mut cluster = pair();
     let mut message = cluster.message(1, 0);
     message.your_incarnation = Incarnation(1);
     message.part = Some(part(0, true, vec![cluster.mark(1, 500)]));
     message.changes.push((cluster.replica_id(1), 500));
     let before = cluster.nodes[0].view.cells.vector().clone();
-    cluster.say(1, 0, message).expect("it is no offence to be late");
+    cluster.send_as(1, 0, message).expect("it is no offence to be late");
     assert_eq!(*cluster.nodes[0].view.cells.vector(), before);
 }
 
@@ -217,13 +217,13 @@ fn claiming(cluster: &Cluster, seq: u64) -> Message {
     message
 }
 
-fn say_refused(cluster: &mut Cluster, message: Message, reason: Reject) {
+fn assert_message_refused(cluster: &mut Cluster, message: Message, reason: Reject) {
     let frame = cluster.frame(1, 0, &cluster.packet(1, 0, body(message)));
-    refused(cluster, frame, reason, true);
+    assert_refused(cluster, frame, reason, true);
 }
 
 #[test]
-fn a_vector_is_believed_as_far_as_its_marks() {
+fn vector_is_trusted_only_up_to_its_signed_marks() {
     let mut cluster = pair();
     let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
     let mut forged = cluster.mark(1, held + 5);
@@ -232,11 +232,11 @@ fn a_vector_is_believed_as_far_as_its_marks() {
     for marks in [vec![], vec![cluster.mark(1, held + 4)], vec![forged], vec![own]] {
         let mut message = claiming(&cluster, held + 5);
         message.part = Some(part(0, true, marks));
-        say_refused(&mut cluster, message, Reject::Forged);
+        assert_message_refused(&mut cluster, message, Reject::Forged);
     }
     let mut message = claiming(&cluster, held + 5);
     message.part = Some(part(0, true, vec![cluster.mark(1, held + 5)]));
-    cluster.say(1, 0, message).expect("a member may claim what it signed");
+    cluster.send_as(1, 0, message).expect("a member may claim what it signed");
     assert_eq!(cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1)), held + 5);
 }
 
@@ -247,7 +247,7 @@ fn cell(cluster: &Cluster, seq: u64, hlc: Hlc) -> (CellId, Cell<symbolon_core::s
 }
 
 #[test]
-fn a_unit_that_contradicts_itself_is_refused_whole() {
+fn inconsistent_delta_is_rejected_atomically() {
     let mut cluster = pair();
     let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
     let now = Hlc::at(cluster.now(1).wall);
@@ -256,17 +256,17 @@ fn a_unit_that_contradicts_itself_is_refused_whole() {
     let mut beyond = claiming(&cluster, held + 1);
     beyond.part = Some(part(0, true, vec![mark.clone()]));
     beyond.part.as_mut().expect("just set").cells = vec![cell(&cluster, held + 2, now)];
-    say_refused(&mut cluster, beyond, Reject::Forged);
+    assert_message_refused(&mut cluster, beyond, Reject::Forged);
 
     let mut twice = claiming(&cluster, held + 1);
     twice.part = Some(part(0, true, vec![mark.clone()]));
     let one = cell(&cluster, held + 1, now);
     twice.part.as_mut().expect("just set").cells = vec![one.clone(), one];
-    say_refused(&mut cluster, twice, Reject::Forged);
+    assert_message_refused(&mut cluster, twice, Reject::Forged);
 }
 
 #[test]
-fn a_stamp_from_the_future_is_taken_and_loses() {
+fn future_timestamp_is_merged_but_loses_conflicts() {
     let mut cluster = pair();
     let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
     let name = format!("s{}", held + 1);
@@ -275,7 +275,7 @@ fn a_stamp_from_the_future_is_taken_and_loses() {
     future.part = Some(part(0, true, vec![cluster.mark(1, held + 1)]));
     let ahead = Hlc::at(cluster.now(0).wall.after(Duration::from_secs(3600)));
     future.part.as_mut().expect("just set").cells = vec![cell(&cluster, held + 1, ahead)];
-    cluster.say(1, 0, future).expect("nothing is refused because of its stamp");
+    cluster.send_as(1, 0, future).expect("nothing is refused because of its stamp");
     let view = cluster.nodes[0].view.clone();
     let siblings = view.cells.get(&CellId::of::<Scope>(&*name)).expect("both wrote it").siblings().count();
     assert_eq!((siblings, &*view.get::<Scope>(&name).expect("defined").description), (2, &*name));
@@ -286,7 +286,7 @@ fn a_stamp_from_the_future_is_taken_and_loses() {
 }
 
 #[test]
-fn a_peer_has_so_many_frames_under_way() {
+fn pending_frames_per_peer_are_limited() {
     let mut cluster = pair();
     cluster.nodes[0].disk_blocked = true;
     cluster.begin(0, scope("slow"), None);
@@ -303,35 +303,35 @@ fn a_peer_has_so_many_frames_under_way() {
 }
 
 #[test]
-fn parts_of_one_unit_must_agree() {
+fn parts_of_one_delta_must_agree() {
     let mut cluster = pair();
     let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
     let mark = cluster.mark(1, held + 9);
     let begin = |cluster: &mut Cluster, number| {
         let mut first = Message { number, ..claiming(cluster, held + 1) };
         first.part = Some(part(0, false, vec![mark.clone()]));
-        cluster.say(1, 0, first).expect("the delta has begun");
+        cluster.send_as(1, 0, first).expect("the delta has begun");
     };
     begin(&mut cluster, 1 << 41);
     let mut full = Message { number: 1 << 41, ..claiming(&cluster, held + 1) };
-    full.part = Some(message::Part { full: true, ..part(1, true, Vec::new()) });
-    say_refused(&mut cluster, full, Reject::Forged);
+    full.part = Some(message::DeltaPart { full: true, ..part(1, true, Vec::new()) });
+    assert_message_refused(&mut cluster, full, Reject::Forged);
 
     begin(&mut cluster, 1 << 42);
     let mut more = Message { number: 1 << 42, ..claiming(&cluster, held + 2) };
     more.part = Some(part(1, true, Vec::new()));
-    say_refused(&mut cluster, more, Reject::Forged);
+    assert_message_refused(&mut cluster, more, Reject::Forged);
 }
 
 #[test]
-fn a_unit_is_staged_only_up_to_its_bound() {
+fn staged_delta_size_is_limited() {
     const { assert!(MAX_STAGED_CELLS >= 1_000_000, "a store of a million cells fits into one delta") };
-    let mut staging = symbolon_core::gossip::Staging::bounded(3);
+    let mut staging = symbolon_core::gossip::IncomingDelta::bounded(3);
     let vector = symbolon_core::crdt::VersionVector::new();
-    let cluster = Cluster::strangers(2);
+    let cluster = Cluster::unpinned(2);
     let two = |index| {
         let cells = (1..=2).map(|seq| cell(&cluster, seq, Hlc(1))).collect();
-        message::Part { cells, ..part(index, false, Vec::new()) }
+        message::DeltaPart { cells, ..part(index, false, Vec::new()) }
     };
     assert!(staging.take(&vector, two(0), Default::default()).is_ok());
     assert_eq!(staging.take(&vector, two(1), Default::default()), Err(Reject::Oversized));
@@ -344,7 +344,7 @@ fn more_than_a_frame_may_carry_is_malformed() {
     let arrival = |n: u64| {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&n.to_be_bytes());
-        Arrival { kind: EntryKind::SESSION, id, expiry, value: EntryValue::default() }
+        WireEntry { kind: EntryKind::SESSION, id, expiry, value: EntryValue::default() }
     };
     let with = |cluster: &Cluster, count: usize| {
         let mut message = cluster.message(1, 0);
@@ -352,19 +352,19 @@ fn more_than_a_frame_may_carry_is_malformed() {
         message
     };
     let too_many = with(&cluster, MAX_ARRIVALS_PER_FRAME + 1);
-    say_refused(&mut cluster, too_many, Reject::Malformed);
+    assert_message_refused(&mut cluster, too_many, Reject::Malformed);
     let enough = with(&cluster, MAX_ARRIVALS_PER_FRAME);
-    cluster.say(1, 0, enough).expect("as many as may be");
+    cluster.send_as(1, 0, enough).expect("as many as may be");
     assert_eq!(cluster.nodes[0].view.entries.len(), MAX_ARRIVALS_PER_FRAME);
 
     let own = cluster.nodes[1].view.nodes.values().next().expect("it knows records").clone();
     let mut message = cluster.message(1, 0);
     message.records = vec![(own.raw.clone(), own.signature); MAX_RECORDS_PER_FRAME + 1];
-    say_refused(&mut cluster, message, Reject::Malformed);
+    assert_message_refused(&mut cluster, message, Reject::Malformed);
 }
 
-fn session(expiry: Wall) -> Arrival {
-    Arrival { kind: EntryKind::SESSION, id: [1; 16], expiry, value: EntryValue::default() }
+fn session(expiry: Wall) -> WireEntry {
+    WireEntry { kind: EntryKind::SESSION, id: [1; 16], expiry, value: EntryValue::default() }
 }
 
 #[test]
@@ -372,14 +372,14 @@ fn an_absurd_expiry_is_not_kept() {
     let mut cluster = pair();
     let mut message = cluster.message(1, 0);
     message.arrivals = vec![session(Wall(u64::MAX))];
-    cluster.say(1, 0, message).expect("it is passed over");
+    cluster.send_as(1, 0, message).expect("it is passed over");
     assert!(cluster.nodes[0].view.entries.is_empty());
-    cluster.ask(0, VoidAll(vec![(EntryId::session([1; 16]), Wall(u64::MAX))]));
+    cluster.ask(0, RevokeAll(vec![(EntryId::session([1; 16]), Wall(u64::MAX))]));
     assert!(cluster.nodes[0].view.entries.is_empty());
 }
 
 #[test]
-fn a_record_counts_in_its_nodes_hand_alone() {
+fn record_requires_its_own_nodes_signature() {
     let mut cluster = pair();
     let first = cluster.nodes[0].keys.node();
     let second = cluster.nodes[1].view.nodes.get(&cluster.nodes[1].keys.node()).expect("its own").clone();
@@ -398,12 +398,12 @@ fn a_record_counts_in_its_nodes_hand_alone() {
         let mut message = cluster.message(1, 0);
         message.arrivals = vec![session(cluster.now(0).wall.after(Duration::from_secs(60)))];
         message.records = vec![(forged.raw.clone(), forged.signature)];
-        say_refused(&mut cluster, message, Reject::Forged);
+        assert_message_refused(&mut cluster, message, Reject::Forged);
     }
 }
 
 #[test]
-fn only_the_nodes_own_hand_makes_it_give_way() {
+fn only_a_record_with_its_own_signature_supersedes_a_node() {
     let mut cluster = pair();
     let before = cluster.nodes[0].view.identity.incarnation;
     let own = cluster.nodes[1].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone();
@@ -413,15 +413,15 @@ fn only_the_nodes_own_hand_makes_it_give_way() {
     let later = record::sign(later, &*key, &crate::common::forger::cluster_id("test"));
     let mut message = cluster.message(1, 0);
     message.records = vec![(later.raw.clone(), later.signature)];
-    say_refused(&mut cluster, message, Reject::Forged);
+    assert_message_refused(&mut cluster, message, Reject::Forged);
     assert_eq!(cluster.nodes[0].view.identity.incarnation, before);
 }
 
 #[test]
-fn a_record_that_its_node_did_not_write_in_this_life_is_outdone_at_once() {
+fn own_record_from_another_process_is_replaced_at_once() {
     let mut cluster = pair();
-    let own = |cluster: &Cluster, place: usize| {
-        cluster.nodes[place].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone()
+    let own = |cluster: &Cluster, index: usize| {
+        cluster.nodes[index].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone()
     };
     // A clone with the node's keys and state has signed a much later version of its record.
     let scalar = symbolon_core::crypto::Secret32::new(
@@ -433,7 +433,7 @@ fn a_record_that_its_node_did_not_write_in_this_life_is_outdone_at_once() {
     let twin = record::sign(twin, &*key, &crate::common::forger::cluster_id("test"));
     let mut message = cluster.message(1, 0);
     message.records = vec![(twin.raw.clone(), twin.signature)];
-    cluster.say(1, 0, message).expect("it is in its own hand");
+    cluster.send_as(1, 0, message).expect("it is in its own hand");
     cluster.run_ms(3_000);
     let outdone = own(&cluster, 0);
     assert!(outdone.version > twin.version, "{} against {}", outdone.version, twin.version);
@@ -441,7 +441,7 @@ fn a_record_that_its_node_did_not_write_in_this_life_is_outdone_at_once() {
 }
 
 #[test]
-fn nothing_that_is_noted_carries_a_secret() {
+fn log_events_contain_no_secrets() {
     let mut cluster = pair();
     let key = symbolon_core::crypto::Secret32::new([0xab; 32]);
     cluster.ask(0, SetWrappingKey { key }).expect("a key");

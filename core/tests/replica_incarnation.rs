@@ -1,35 +1,35 @@
 //! Tests of disks: acknowledged writes survive, lost data is recovered, and failed writes are not acknowledged.
 
 use symbolon_core::admin::DeleteClient;
-use symbolon_core::ask::Unavailable;
 use symbolon_core::config::{CUTOFF_TTL, MAX_INCARNATIONS, MAX_WAITING, OPEN_INCARNATIONS};
 use symbolon_core::crdt::Incarnation;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::{BootError, Event, Fact, Row, Table};
-use symbolon_core::state::{Client, EntryId, Scope, Subject};
+use symbolon_core::request::Unavailable;
+use symbolon_core::state::{Client, CutoffSubject, EntryId, Scope};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
-use crate::common::cluster::{Answered, Cluster, Disk, VoidAll, scope};
+use crate::common::cluster::{CallResult, Cluster, Disk, RevokeAll, scope};
 
-fn restart(cluster: &mut Cluster, place: usize) -> Result<(), BootError> {
-    cluster.kill(place);
+fn restart(cluster: &mut Cluster, index: usize) -> Result<(), BootError> {
+    cluster.kill(index);
     cluster.run_ms(100);
-    cluster.boot(place)
+    cluster.boot(index)
 }
 
-fn incarnation(cluster: &Cluster, place: usize) -> Incarnation {
-    cluster.nodes[place].view.identity.incarnation
+fn incarnation(cluster: &Cluster, index: usize) -> Incarnation {
+    cluster.nodes[index].view.identity.incarnation
 }
 
 #[test]
 fn every_acknowledged_change_survives_a_restart() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
     let ids: Vec<String> = (0..10).map(|_| cluster.create_client(0)).collect();
     cluster.ask(0, DeleteClient { id: ids[0].clone() }).expect("it is there");
     let expiry = cluster.now(0).wall.after(std::time::Duration::from_secs(600));
-    cluster.ask(0, VoidAll(vec![(EntryId::session([1; 16]), expiry)]));
+    cluster.ask(0, RevokeAll(vec![(EntryId::session([1; 16]), expiry)]));
     let (before, root) = (incarnation(&cluster, 0), cluster.nodes[0].view.cells.root());
     let kid = cluster.nodes[0].view.signer.as_ref().expect("ready").kid.clone();
     restart(&mut cluster, 0).expect("its disk is sound");
@@ -44,18 +44,18 @@ fn every_acknowledged_change_survives_a_restart() {
 }
 
 #[test]
-fn a_disk_that_went_back_gets_its_ops_from_its_peers() {
+fn rolled_back_disk_recovers_its_ops_from_peers() {
     let mut cluster = Cluster::of(3);
-    cluster.define(0, "early");
+    cluster.define_scope(0, "early");
     let old = cluster.nodes[0].disk.clone();
-    cluster.define(0, "late");
+    cluster.define_scope(0, "late");
     let id = cluster.create_client(0);
     cluster.run_ms(100);
     cluster.kill(0);
     cluster.nodes[0].disk = old;
     cluster.nodes[0].facts.clear();
     cluster.boot(0).expect("an old disk is sound");
-    cluster.define(0, "later");
+    cluster.define_scope(0, "later");
     cluster.run_ms(10_000);
     for node in &cluster.nodes {
         assert!(["early", "late", "later"].iter().all(|scope| node.view.get::<Scope>(scope).is_some()));
@@ -66,19 +66,19 @@ fn a_disk_that_went_back_gets_its_ops_from_its_peers() {
 }
 
 /// Boots a node from an older disk, as if restored from a backup taken at `made`.
-fn restore(cluster: &mut Cluster, place: usize, mut disk: Disk, made: Wall) {
+fn restore(cluster: &mut Cluster, index: usize, mut disk: Disk, made: Wall) {
     let (key, value) = disk.iter_mut().find(|((table, _), _)| *table == Table::Meta).expect("it has booted");
     let row = Row { table: key.0, key: key.1.clone(), value: Some(value.clone()) };
-    *value = row.put_back(made).expect("a meta row").value.expect("it stays");
-    cluster.kill(place);
-    cluster.nodes[place].disk = disk;
-    cluster.nodes[place].facts.clear();
-    cluster.boot(place).expect("a backup is sound");
+    *value = row.mark_restored(made).expect("a meta row").value.expect("it stays");
+    cluster.kill(index);
+    cluster.nodes[index].disk = disk;
+    cluster.nodes[index].facts.clear();
+    cluster.boot(index).expect("a backup is sound");
     cluster.run_ms(100);
 }
 
-fn begun_from_backup(cluster: &Cluster, place: usize) -> Vec<(Wall, bool)> {
-    let facts = cluster.nodes[place].facts.iter();
+fn begun_from_backup(cluster: &Cluster, index: usize) -> Vec<(Wall, bool)> {
+    let facts = cluster.nodes[index].facts.iter();
     let told = facts.filter_map(|fact| match fact {
         Fact::PutBack { made, is_alone } => Some((*made, *is_alone)),
         _ => None,
@@ -88,60 +88,60 @@ fn begun_from_backup(cluster: &Cluster, place: usize) -> Vec<(Wall, bool)> {
 
 /// A restored node has no record of who was signed out after the backup.
 #[test]
-fn a_lone_node_that_is_restored_ends_what_anybody_had_open() {
-    let mut cluster = Cluster::strangers(1);
+fn restoring_a_lone_node_revokes_all_sessions() {
+    let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(100);
     let (backup, made) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
-    let known = cluster.nodes[0].view.cutoffs(&[Subject::Everybody]);
+    let known = cluster.nodes[0].view.cutoffs(&[CutoffSubject::Everybody]);
     // The new machine's clock is not set correctly yet.
     cluster.nodes[0].skew_ms = -8_000;
     restore(&mut cluster, 0, backup, made);
     assert_eq!(begun_from_backup(&cluster, 0), [(made, true)]);
     let view = &cluster.nodes[0].view;
-    assert!(view.voids(&[Subject::Everybody], &known), "what was given out before is void");
-    let expiry = view.entries.expiry(&Subject::Everybody.entry()).expect("the cutoff is there");
+    assert!(view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known), "what was given out before is void");
+    let expiry = view.entries.expiry(&CutoffSubject::Everybody.entry()).expect("the cutoff is there");
     assert!(expiry >= made.after(CUTOFF_TTL));
 
     // Sessions are ended once after the restore, not at each start.
-    let known = view.cutoffs(&[Subject::Everybody]);
+    let known = view.cutoffs(&[CutoffSubject::Everybody]);
     cluster.nodes[0].facts.clear();
     restart(&mut cluster, 0).expect("its disk is sound");
     cluster.run_ms(100);
     assert_eq!(begun_from_backup(&cluster, 0), []);
-    assert!(!cluster.nodes[0].view.voids(&[Subject::Everybody], &known));
+    assert!(!cluster.nodes[0].view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known));
 }
 
 #[test]
-fn a_member_that_is_restored_signs_nobody_out() {
+fn restoring_a_member_revokes_no_sessions() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(100);
     let (backup, made) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
-    let known = cluster.nodes[0].view.cutoffs(&[Subject::Everybody]);
+    let known = cluster.nodes[0].view.cutoffs(&[CutoffSubject::Everybody]);
     restore(&mut cluster, 0, backup, made);
     assert_eq!(begun_from_backup(&cluster, 0), [(made, false)]);
     cluster.run_ms(5_000);
-    assert!(cluster.nodes.iter().all(|node| !node.view.voids(&[Subject::Everybody], &known)));
+    assert!(cluster.nodes.iter().all(|node| !node.view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known)));
     cluster.assert_converged();
 }
 
 #[test]
-fn a_lost_disk_catches_up_and_its_keys_are_answered_for() {
+fn node_with_lost_disk_catches_up_and_republishes_its_keys() {
     let mut cluster = Cluster::of(3);
-    cluster.define(1, "read");
+    cluster.define_scope(1, "read");
     cluster.run_ms(5_000);
     let former = cluster.nodes[0].view.signer.as_ref().expect("ready").kid.clone();
     cluster.kill(0);
     cluster.nodes[0].disk.clear();
     cluster.boot(0).expect("an empty disk boots");
-    cluster.seed_all();
+    cluster.pin_all();
     let known = |cluster: &Cluster| cluster.nodes.iter().all(|node| node.view.token_keys.contains_key(&former));
     for step in 0..100 {
         cluster.run_ms(100);
-        for place in 1..3 {
-            let keys = &cluster.nodes[place].view.token_keys;
+        for index in 1..3 {
+            let keys = &cluster.nodes[index].view.token_keys;
             assert!(
                 keys.contains_key(&former),
-                "after {step} steps {place} has forgotten a key whose tokens are about"
+                "after {step} steps {index} has forgotten a key whose tokens are about"
             );
         }
     }
@@ -165,14 +165,14 @@ fn a_lost_disk_and_a_clock_that_went_back_end_in_a_greater_incarnation() {
     cluster.nodes[0].disk.clear();
     cluster.nodes[0].skew_ms = -50_000;
     cluster.boot(0).expect("an empty disk boots");
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(2_000);
     cluster.nodes[0].skew_ms = 0;
     cluster.run_ms(60_000);
     assert!(incarnation(&cluster, 0) > before);
     let stopped = cluster.nodes[0].facts.iter().any(|fact| matches!(fact, Fact::Superseded { stops: true, .. }));
     assert!(!stopped, "two peers that say the same are no clone");
-    cluster.define(0, "again");
+    cluster.define_scope(0, "again");
     cluster.run_ms(10_000);
     cluster.assert_converged();
 }
@@ -188,8 +188,8 @@ fn of_two_clones_one_stops() {
     cluster.boot(clone).expect("a copied disk is sound");
     cluster.run_ms(120_000);
     let stopped: Vec<usize> = (0..3)
-        .filter(|place| {
-            cluster.nodes[*place].facts.iter().any(|fact| matches!(fact, Fact::Superseded { stops: true, .. }))
+        .filter(|index| {
+            cluster.nodes[*index].facts.iter().any(|fact| matches!(fact, Fact::Superseded { stops: true, .. }))
         })
         .collect();
     assert!(stopped == [0] || stopped == [clone], "{stopped:?}");
@@ -197,9 +197,9 @@ fn of_two_clones_one_stops() {
 }
 
 #[test]
-fn a_store_that_is_not_what_was_written_is_not_booted_from() {
+fn corrupted_store_fails_to_boot() {
     let mut cluster = Cluster::of(2);
-    cluster.define(0, "read");
+    cluster.define_scope(0, "read");
     cluster.run_ms(1_000);
     let sound = cluster.nodes[0].disk.clone();
     let mut boot = |change: &dyn Fn(&mut crate::common::cluster::Disk)| {
@@ -219,7 +219,7 @@ fn a_store_that_is_not_what_was_written_is_not_booted_from() {
         disk.remove(&first(disk, Table::Meta));
     });
     assert_eq!(lost_meta, Err(BootError::Unsound));
-    let own = cluster_own(&sound);
+    let own = disk_owner(&sound);
     let lost_mark = boot(&|disk| {
         let foreign =
             disk.keys().find(|(of, key)| *of == Table::Marks && !contains(key, &own)).expect("a row").clone();
@@ -239,7 +239,7 @@ fn a_store_that_is_not_what_was_written_is_not_booted_from() {
 }
 
 /// Finds the node that owns a disk, by the only mark that is not signed yet.
-fn cluster_own(disk: &crate::common::cluster::Disk) -> Vec<u8> {
+fn disk_owner(disk: &crate::common::cluster::Disk) -> Vec<u8> {
     let (key, _) =
         disk.iter().find(|((table, _), _)| *table == Table::Secrets).map_or((None, ()), |_| (Some(()), ()));
     assert!(key.is_some(), "a node has private keys");
@@ -256,13 +256,13 @@ fn contains(key: &[u8], node: &[u8]) -> bool {
 }
 
 #[test]
-fn nothing_leaves_before_it_is_durable() {
+fn nothing_is_sent_before_it_is_durable() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(5_000);
     let before = cluster.nodes[0].view.cells.root();
     cluster.nodes[0].disk_blocked = true;
     let call = cluster.begin(0, scope("read"), None);
-    cluster.define(1, "other");
+    cluster.define_scope(1, "other");
     cluster.run_ms(60_000);
     assert!(!cluster.answers.contains_key(&call), "no answer");
     assert_eq!(cluster.nodes[0].view.cells.root(), before, "the view does not move");
@@ -274,20 +274,20 @@ fn nothing_leaves_before_it_is_durable() {
 }
 
 #[test]
-fn a_failed_write_is_the_end_of_a_incarnation() {
+fn failed_write_ends_the_incarnation() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(5_000);
     cluster.nodes[0].disk_blocked = true;
     let call = cluster.begin(0, scope("read"), None);
     cluster.handle(0, Event::WriteFailed { reason: "no space".into() });
     cluster.run_ms(1);
-    let unavailable = |answer: Option<Answered>| matches!(answer, Some((Err(Unavailable::Down(_)), _)));
+    let unavailable = |answer: Option<CallResult>| matches!(answer, Some((Err(Unavailable::Down(_)), _)));
     assert!(unavailable(cluster.answers.remove(&call)));
     let later = cluster.begin(0, scope("other"), None);
     assert!(unavailable(cluster.answers.remove(&later)));
     assert_eq!(cluster.nodes[0].view.readiness.reasons.first().map(|(name, _)| *name), Some("store"));
     let message = cluster.message(1, 0);
-    assert_eq!(cluster.say(1, 0, message), Err(Reject::Unavailable));
+    assert_eq!(cluster.send_as(1, 0, message), Err(Reject::Unavailable));
     let wakes = cluster.nodes[0].wakes;
     cluster.run_ms(60_000);
     assert!(cluster.nodes[0].wakes - wakes < 200, "it is over, and does not spin");
@@ -296,13 +296,13 @@ fn a_failed_write_is_the_end_of_a_incarnation() {
     cluster.run_ms(40_000);
     assert!(cluster.nodes[0].view.readiness.is_ready());
     assert!(cluster.nodes.iter().all(|node| node.view.get::<Scope>("read").is_none()), "it was never promised");
-    cluster.define(0, "again");
+    cluster.define_scope(0, "again");
     cluster.run_ms(10_000);
     cluster.assert_converged();
 }
 
 #[test]
-fn the_ledger_has_a_bound() {
+fn callers_waiting_for_writes_are_limited() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(5_000);
     cluster.nodes[0].disk_blocked = true;
@@ -313,14 +313,14 @@ fn the_ledger_has_a_bound() {
     }
     assert!(busy > 0);
     let message = cluster.message(1, 0);
-    assert_eq!(cluster.say(1, 0, message), Err(Reject::Busy), "peers wait in it too");
+    assert_eq!(cluster.send_as(1, 0, message), Err(Reject::Busy), "peers wait in it too");
     cluster.unblock(0);
     assert_eq!(cluster.answers.len(), MAX_WAITING, "each was answered");
-    cluster.define(0, "again");
+    cluster.define_scope(0, "again");
 }
 
 #[test]
-fn before_its_first_write_a_replica_says_nothing() {
+fn replica_sends_nothing_before_its_first_write() {
     let mut cluster = Cluster::of(2);
     cluster.kill(0);
     cluster.nodes[0].disk_blocked = true;
@@ -336,12 +336,12 @@ fn before_its_first_write_a_replica_says_nothing() {
 fn a_node_that_boots_often_closes_its_old_incarnations() {
     let mut cluster = Cluster::of(2);
     let own = cluster.nodes[0].keys.node();
-    let known = |cluster: &Cluster, place: usize| cluster.nodes[place].view.cells.vector().incarnations(own).count();
+    let known = |cluster: &Cluster, index: usize| cluster.nodes[index].view.cells.vector().incarnations(own).count();
     let mut longest = 0;
     for boot in 0..3 * MAX_INCARNATIONS {
         restart(&mut cluster, 0).expect("its disk is sound");
         cluster.run_ms(3_000);
-        cluster.define(0, &format!("s{boot}"));
+        cluster.define_scope(0, &format!("s{boot}"));
         cluster.run_ms(3_000);
         longest = longest.max(known(&cluster, 0)).max(known(&cluster, 1));
     }
@@ -353,7 +353,7 @@ fn a_node_that_boots_often_closes_its_old_incarnations() {
 
     // A newcomer gets everything, also what closed incarnations wrote.
     cluster.add("late");
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(20_000);
     for boot in 0..3 * MAX_INCARNATIONS {
         assert!(cluster.nodes[2].view.get::<Scope>(&format!("s{boot}")).is_some(), "s{boot}");

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use symbolon_core::admin::{RotateSigningKey, WithdrawSigningKey};
 use symbolon_core::config::{Config, MAX_FURTHER_KEYS, Registration};
-use symbolon_core::crypto::{Es256Alone, JwsAlgorithm, JwsKeys};
+use symbolon_core::crypto::{Es256Only, JwsAlgorithm, JwsKeys};
 use symbolon_core::keys::signing::max_keys;
 use symbolon_core::oauth::{jwks, jwks_is_complete};
 use symbolon_core::replica::{Event, Table};
@@ -24,18 +24,18 @@ fn signing_with(config: &Config, further: &[JwsAlgorithm]) -> Arc<Config> {
     Arc::new(config)
 }
 
-/// Starts a node anew on an empty disk, with all algorithms.
-fn begin(cluster: &mut Cluster, place: usize, toy: Arc<ToyJws>) {
-    cluster.kill(place);
-    let node = &mut cluster.nodes[place];
+/// Restarts a node on an empty disk, with all algorithms.
+fn begin(cluster: &mut Cluster, index: usize, toy: Arc<ToyJws>) {
+    cluster.kill(index);
+    let node = &mut cluster.nodes[index];
     node.disk.clear();
     node.crypto.jws = toy;
     node.config = signing_with(&node.config, &JwsAlgorithm::FURTHER);
-    cluster.boot(place).expect("an empty disk boots");
+    cluster.boot(index).expect("an empty disk boots");
 }
 
 /// Like `begin`, with dynamic client registration turned on.
-fn begin_for_strangers(cluster: &mut Cluster, toy: Arc<ToyJws>) {
+fn begin_with_registration(cluster: &mut Cluster, toy: Arc<ToyJws>) {
     let config = Config { registration: Registration::Open, ..(*cluster.nodes[0].config).clone() };
     cluster.nodes[0].config = Arc::new(config);
     begin(cluster, 0, toy);
@@ -51,26 +51,26 @@ fn sleep_hours(cluster: &mut Cluster, hours: u64) {
 
 /// Nodes that know each other and begin with all algorithms.
 fn cluster(count: usize) -> Cluster {
-    let mut cluster = Cluster::strangers(count);
-    for place in 0..count {
-        begin(&mut cluster, place, Arc::new(ToyJws::default()));
+    let mut cluster = Cluster::unpinned(count);
+    for index in 0..count {
+        begin(&mut cluster, index, Arc::new(ToyJws::default()));
     }
     cluster.run_ms(3_000);
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(5_000);
     cluster
 }
 
-fn signer(cluster: &Cluster, place: usize, algorithm: JwsAlgorithm) -> Option<Arc<str>> {
-    cluster.nodes[place].view.jws_signer(algorithm).map(|signer| signer.kid)
+fn signer(cluster: &Cluster, index: usize, algorithm: JwsAlgorithm) -> Option<Arc<str>> {
+    cluster.nodes[index].view.jws_signer(algorithm).map(|signer| signer.kid)
 }
 
-fn stage(cluster: &Cluster, place: usize, kid: &str) -> Option<KeyStage> {
-    cluster.nodes[place].view.token_keys.get(kid).map(|key| key.published.stage)
+fn stage(cluster: &Cluster, index: usize, kid: &str) -> Option<KeyStage> {
+    cluster.nodes[index].view.token_keys.get(kid).map(|key| key.published.stage)
 }
 
-fn algorithms(cluster: &Cluster, place: usize) -> Vec<String> {
-    let set = jwks(&cluster.nodes[place].view, cluster.now(place).wall);
+fn algorithms(cluster: &Cluster, index: usize) -> Vec<String> {
+    let set = jwks(&cluster.nodes[index].view, cluster.now(index).wall);
     let mut names: Vec<String> = set["keys"]
         .as_array()
         .expect("a set")
@@ -83,7 +83,7 @@ fn algorithms(cluster: &Cluster, place: usize) -> Vec<String> {
 
 #[test]
 fn a_node_does_not_wait_for_its_rsa_key() {
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     let toy = Arc::new(ToyJws::default());
     toy.is_held.store(true, Ordering::Relaxed);
     begin(&mut cluster, 0, toy.clone());
@@ -97,11 +97,11 @@ fn a_node_does_not_wait_for_its_rsa_key() {
 }
 
 #[test]
-fn where_apps_register_themselves_a_node_begins_to_serve_when_it_has_a_key_of_each_algorithm() {
-    let mut cluster = Cluster::strangers(1);
+fn node_with_dynamic_registration_waits_for_a_key_of_each_algorithm() {
+    let mut cluster = Cluster::unpinned(1);
     let toy = Arc::new(ToyJws::default());
     toy.is_held.store(true, Ordering::Relaxed);
-    begin_for_strangers(&mut cluster, toy.clone());
+    begin_with_registration(&mut cluster, toy.clone());
     cluster.run_ms(5_000);
     let view = &cluster.nodes[0].view;
     assert!(view.signer.is_some() && view.jws_signer(RS256).is_none(), "an RSA key takes its time");
@@ -117,10 +117,10 @@ fn where_apps_register_themselves_a_node_begins_to_serve_when_it_has_a_key_of_ea
 #[test]
 fn all_nodes_know_the_keys_of_all() {
     let cluster = cluster(3);
-    for place in 0..3 {
-        assert_eq!(algorithms(&cluster, place).len(), 3 * JwsAlgorithm::ALL.len());
+    for index in 0..3 {
+        assert_eq!(algorithms(&cluster, index).len(), 3 * JwsAlgorithm::ALL.len());
         for algorithm in JwsAlgorithm::ALL {
-            let kid = signer(&cluster, place, algorithm).expect("it signs");
+            let kid = signer(&cluster, index, algorithm).expect("it signs");
             assert!((0..3).all(|other| stage(&cluster, other, &kid) == Some(KeyStage::Active)));
         }
     }
@@ -129,10 +129,10 @@ fn all_nodes_know_the_keys_of_all() {
 #[test]
 fn a_first_key_waits_for_the_peers_that_answer() {
     let mut cluster = Cluster::of(2);
-    for place in 0..2 {
-        cluster.kill(place);
-        cluster.nodes[place].crypto.jws = Arc::new(ToyJws::default());
-        cluster.boot(place).expect("its disk is sound");
+    for index in 0..2 {
+        cluster.kill(index);
+        cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
+        cluster.boot(index).expect("its disk is sound");
     }
     cluster.run_ms(5_000);
     cluster.nodes[1].disk_blocked = true; // A node answers a round only after storing the round's changes.
@@ -149,7 +149,7 @@ fn a_first_key_waits_for_the_peers_that_answer() {
 }
 
 #[test]
-fn a_rotation_succeeds_the_keys_of_all_algorithms_when_caches_know_them() {
+fn rotation_replaces_keys_of_all_algorithms_after_the_cache_delay() {
     let mut cluster = cluster(2);
     let before = JwsAlgorithm::ALL.map(|algorithm| signer(&cluster, 0, algorithm).expect("it signs"));
     cluster.ask(0, RotateSigningKey).expect("it can");
@@ -193,12 +193,12 @@ fn rotations_are_bounded_and_every_record_is_read() {
 }
 
 #[test]
-fn a_withdrawn_key_is_succeeded_and_verifies_nowhere() {
+fn withdrawn_key_is_replaced_and_rejected_everywhere() {
     let mut cluster = cluster(2);
     let kid = signer(&cluster, 0, RS256).expect("it signs");
     cluster.ask(1, WithdrawSigningKey { kid: kid.to_string() }).expect("it is known there");
     cluster.run_ms(10_000);
-    assert!((0..2).all(|place| stage(&cluster, place, &kid).is_none()));
+    assert!((0..2).all(|index| stage(&cluster, index, &kid).is_none()));
     assert!(signer(&cluster, 0, RS256).is_some_and(|successor| successor != kid));
 }
 
@@ -236,9 +236,9 @@ fn the_keys_of_a_lost_disk_verify_until_their_last_token_has_expired() {
     cluster.boot(0).expect("it knows its peers");
     cluster.run_ms(20_000);
     assert!(signer(&cluster, 0, RS256).is_some_and(|kid| kid != former));
-    assert!((0..3).all(|place| matches!(stage(&cluster, place, &former), Some(KeyStage::Retiring(_)))));
+    assert!((0..3).all(|index| matches!(stage(&cluster, index, &former), Some(KeyStage::Retiring(_)))));
     sleep_hours(&mut cluster, 32);
-    assert!((0..3).all(|place| stage(&cluster, place, &former).is_none()));
+    assert!((0..3).all(|index| stage(&cluster, index, &former).is_none()));
 }
 
 /// A chain of three nodes. The one in the middle has no algorithm but ES256.
@@ -247,7 +247,7 @@ fn keys_pass_through_a_node_that_does_not_know_their_algorithms() {
     let mut cluster = cluster(3);
     cluster.split(0, 2, true);
     cluster.kill(1);
-    let older: Arc<dyn JwsKeys> = Arc::new(Es256Alone);
+    let older: Arc<dyn JwsKeys> = Arc::new(Es256Only);
     cluster.nodes[1].crypto.jws = older;
     cluster.nodes[1].config = signing_with(&cluster.nodes[1].config, &[]);
     cluster.boot(1).expect("the disk of a newer build is sound");

@@ -1,4 +1,4 @@
-//! Tests of keys: they are published before they sign, shared before they seal, withdrawn at once.
+//! Tests that keys are published before they sign, shared before they encrypt, and withdrawn at once.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use symbolon_core::crypto::Secret32;
 use symbolon_core::gossip::PUSH_PEERS;
 use symbolon_core::state::KeyStage;
 
-use crate::common::cluster::{Cluster, Weather};
+use crate::common::cluster::{Cluster, FaultProfile};
 
-fn signer(cluster: &Cluster, place: usize) -> Option<String> {
-    cluster.nodes[place].view.signer.as_ref().map(|signer| signer.kid.to_string())
+fn signer(cluster: &Cluster, index: usize) -> Option<String> {
+    cluster.nodes[index].view.signer.as_ref().map(|signer| signer.kid.to_string())
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn a_first_key_waits_for_the_peers_that_answer() {
     let alone = signer(&cluster, newcomer);
     assert!(alone.is_some(), "alone it never waits");
     cluster.silent.clear();
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(5_000);
     let kid = signer(&cluster, newcomer).expect("it signs");
     assert!(cluster.nodes.iter().all(|node| node.view.token_keys.contains_key(kid.as_str())));
@@ -36,17 +36,17 @@ fn a_first_key_waits_for_the_peers_that_answer() {
 fn a_rotated_key_waits_for_peers_and_caches_and_both_may_rotate_at_once() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(3_000);
-    let before: Vec<_> = (0..2).map(|place| signer(&cluster, place)).collect();
-    for place in 0..2 {
-        cluster.ask(place, RotateSigningKey).expect("it can");
-        cluster.ask(place, RotateSigningKey).expect("it can");
+    let before: Vec<_> = (0..2).map(|index| signer(&cluster, index)).collect();
+    for index in 0..2 {
+        cluster.ask(index, RotateSigningKey).expect("it can");
+        cluster.ask(index, RotateSigningKey).expect("it can");
     }
     cluster.run_ms(55_000);
-    assert_eq!((0..2).map(|place| signer(&cluster, place)).collect::<Vec<_>>(), before, "the caches are waited for");
+    assert_eq!((0..2).map(|index| signer(&cluster, index)).collect::<Vec<_>>(), before, "the caches are waited for");
     assert_eq!(cluster.nodes[2].view.token_keys.len(), 5, "one successor each, and all know it");
     cluster.run_ms(10_000);
-    for (place, former) in before.into_iter().enumerate() {
-        assert_ne!(signer(&cluster, place), former);
+    for (index, former) in before.into_iter().enumerate() {
+        assert_ne!(signer(&cluster, index), former);
         let former = former.expect("it signed");
         let stage =
             cluster.nodes[2].view.token_keys.get(former.as_str()).expect("its tokens are about").published.stage;
@@ -55,7 +55,7 @@ fn a_rotated_key_waits_for_peers_and_caches_and_both_may_rotate_at_once() {
 }
 
 #[test]
-fn a_withdrawn_key_verifies_nowhere_and_is_succeeded() {
+fn withdrawn_key_is_replaced_and_rejected_everywhere() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(3_000);
     let kid = signer(&cluster, 0).expect("it signs");
@@ -77,13 +77,13 @@ fn a_record_never_names_more_keys_than_peers_read() {
     let node = cluster.nodes[0].keys.node();
     let known = &cluster.nodes[1].view.nodes.get(&node).expect("known").token_keys;
     assert!(known.len() <= MAX_TOKEN_KEYS && known.len() > 2, "{}", known.len());
-    cluster.define(0, "still-speaking");
+    cluster.define_scope(0, "still-speaking");
     cluster.run_ms(1_000);
     cluster.assert_converged();
 }
 
 #[test]
-fn the_ring_is_shared_and_bounded() {
+fn wrapping_keys_are_shared_and_limited() {
     let mut cluster = Cluster::of(2);
     for n in 0..MAX_WRAPPING_KEYS + 3 {
         cluster.ask(0, SetWrappingKey { key: Secret32::new([n as u8 + 1; 32]) }).expect("it can");
@@ -99,24 +99,24 @@ fn the_ring_is_shared_and_bounded() {
 /// Starts nodes at the same time, with no state but their pins of each other.
 fn cold_start(count: usize) -> Cluster {
     let mut cluster = Cluster::of(count);
-    (0..count).for_each(|place| cluster.kill(place));
+    (0..count).for_each(|index| cluster.kill(index));
     for node in &mut cluster.nodes {
         node.disk.retain(|(table, _), _| *table == symbolon_core::replica::Table::Pinned);
     }
-    for place in 0..count {
-        cluster.nodes[place].disk_blocked = true; // No node gossips before all have booted.
-        cluster.boot(place).expect("it knows its peers, and nothing else");
+    for index in 0..count {
+        cluster.nodes[index].disk_blocked = true; // No node gossips before all have booted.
+        cluster.boot(index).expect("it knows its peers, and nothing else");
     }
-    let mut weather = Weather::new(1, 0, 0, 20);
+    let mut weather = FaultProfile::new(1, 0, 0, 20);
     weather.least_ms = 1;
     cluster.weather = Some(weather);
     cluster.run_ms(1);
-    (0..count).for_each(|place| cluster.unblock(place));
+    (0..count).for_each(|index| cluster.unblock(index));
     cluster
 }
 
 #[test]
-fn of_nodes_that_begin_together_one_mints_the_wrapping_key() {
+fn only_one_node_creates_the_wrapping_key_at_cold_start() {
     let mut cluster = cold_start(5);
     cluster.run_ms(2_000);
     let minted: Vec<BTreeSet<_>> =
@@ -130,7 +130,7 @@ fn of_nodes_that_begin_together_one_mints_the_wrapping_key() {
 }
 
 #[test]
-fn a_wrapping_key_that_nobody_hands_out_is_waited_for_two_heartbeats() {
+fn node_waits_two_heartbeats_for_an_unavailable_wrapping_key() {
     let mut cluster = Cluster::of(2);
     cluster.kill(0);
     cluster.lose_disk(0);
@@ -149,7 +149,7 @@ fn a_wrapping_key_that_nobody_hands_out_is_waited_for_two_heartbeats() {
 
 /// On an idle node, maintenance runs every two seconds. Work on keys does not wait for that timer.
 #[test]
-fn a_wrapping_key_is_fetched_when_its_name_is_durable_and_soon_named() {
+fn wrapping_key_is_fetched_once_its_id_is_durable_and_then_announced() {
     let mut cluster = Cluster::of(2);
     cluster.ask(0, SetWrappingKey { key: Secret32::new([7; 32]) }).expect("it can");
     let newest = cluster.nodes[0].view.wrapping.keys[0].id;
@@ -165,8 +165,8 @@ fn a_wrapping_key_is_fetched_when_its_name_is_durable_and_soon_named() {
 fn a_key_that_was_set_on_both_sides_of_a_split_has_one_age() {
     let mut cluster = Cluster::of(2);
     cluster.split(0, 1, true);
-    let set = |cluster: &mut Cluster, place| {
-        cluster.ask(place, SetWrappingKey { key: Secret32::new([7; 32]) }).expect("it can")
+    let set = |cluster: &mut Cluster, index| {
+        cluster.ask(index, SetWrappingKey { key: Secret32::new([7; 32]) }).expect("it can")
     };
     set(&mut cluster, 0);
     let (id, first) = (cluster.nodes[0].view.wrapping.keys[0].id, cluster.nodes[0].view.wrapping.keys[0].created);
@@ -185,7 +185,7 @@ fn a_key_that_was_set_on_both_sides_of_a_split_has_one_age() {
 /// There are more peers than one push reaches, and no other changes. Each peer must acknowledge the key before it
 /// signs.
 #[test]
-fn in_a_large_cluster_a_node_without_a_key_goes_to_everybody_who_has_to_know_its_next() {
+fn node_without_a_signing_key_contacts_all_peers_in_a_large_cluster() {
     let mut cluster = Cluster::of(2 * PUSH_PEERS + 2);
     let signer = |cluster: &Cluster| cluster.nodes[0].view.signer.as_ref().map(|signer| signer.kid.clone());
     let kid = signer(&cluster).expect("it signs");
@@ -201,13 +201,13 @@ fn in_a_large_cluster_a_node_without_a_key_goes_to_everybody_who_has_to_know_its
 
 #[test]
 fn peers_have_a_bound() {
-    let mut cluster = Cluster::strangers(2);
+    let mut cluster = Cluster::unpinned(2);
     cluster.run_ms(10);
     let pinned = |cluster: &Cluster| cluster.nodes[0].view.pinned.len();
     let crypto = cluster.nodes[0].crypto.clone();
     for _ in 0..MAX_PEERS + 1 {
         let point = crypto.generate_signing_key().1.public();
-        let mut seed = cluster.seed_of(1);
+        let mut seed = cluster.peer_info(1);
         seed.node = symbolon_core::crdt::NodeId(symbolon_core::crypto::node_id(&point));
         seed.gossip_key = point;
         cluster.begin(0, PinPeer(seed), None);

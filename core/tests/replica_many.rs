@@ -8,15 +8,15 @@ use symbolon_core::replica::Fact;
 use crate::common::cluster::Cluster;
 
 fn pin(cluster: &mut Cluster, one: usize, other: usize) {
-    let (first, second) = (cluster.seed_of(one), cluster.seed_of(other));
+    let (first, second) = (cluster.peer_info(one), cluster.peer_info(other));
     cluster.begin(one, PinPeer(second), None);
     cluster.begin(other, PinPeer(first), None);
 }
 
 #[test]
-fn a_newcomer_meets_more_authors_than_one_frame_can_introduce() {
+fn new_node_receives_more_author_records_than_fit_in_a_frame() {
     const MEMBERS: usize = MAX_RECORDS_PER_FRAME + 6;
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     // Each node joins, gossips, and leaves again.
     for place in 1..MEMBERS {
         cluster.add(&format!("n{}", place + 1));
@@ -46,9 +46,9 @@ fn a_newcomer_meets_more_authors_than_one_frame_can_introduce() {
 /// Departed nodes had many incarnations, none of which learned of the earlier ones. A record of each is kept and
 /// relayed.
 #[test]
-fn a_newcomer_hears_of_more_lives_than_some_frames_can_tell() {
+fn new_node_receives_former_incarnations_across_several_frames() {
     const MEMBERS: usize = 2 * MAX_RECORDS_PER_FRAME / MAX_FORMER_INCARNATIONS + 1;
-    let mut cluster = Cluster::strangers(1);
+    let mut cluster = Cluster::unpinned(1);
     for place in 1..=MEMBERS {
         cluster.add(&format!("n{}", place + 1));
         cluster.silent.insert((0, place)); // The node only sends, so it never learns of its former keys.

@@ -4,62 +4,64 @@
 use std::sync::Arc;
 
 use sha2::Digest;
-use symbolon_core::admin::{Departure, EndEverything, HostFault, JoinByHost, Leave, PinPeer, TellRoster, joining};
-use symbolon_core::ask::{Change, Context, Outcome, Question};
+use symbolon_core::admin::{
+    HostFault, JoinByHost, Leave, LeaveOutcome, PinPeer, RevokeEverything, SubmitStatements, join_message,
+};
 use symbolon_core::config::{Config, Hosts, INVITATION_TTL, MAX_MEMBERS, MAX_STATEMENTS_AT_ONCE};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Event, Table};
+use symbolon_core::request::{Change, Context, Outcome, Question};
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, StatementKind};
 use symbolon_core::wire::row;
 
-use crate::members_common::{Utter, World, campaign};
+use crate::members_common::{PublishStatements, World, campaign};
 
 #[test]
-fn members_come_and_go_in_any_weather() {
+fn membership_stays_consistent_in_random_histories() {
     for seed in 0..8 {
         campaign(seed).unwrap_or_else(|problem| panic!("seed {seed}: {problem}"));
     }
 }
 
 #[test]
-fn an_invitation_brings_in_one_node_within_an_hour() {
+fn invitation_admits_one_node_within_an_hour() {
     let mut world = World::of(2);
     let invitation = world.invite(0).expect("a member invites");
-    let (newcomer, other) = (world.stranger(), world.stranger());
+    let (newcomer, other) = (world.add_unjoined(), world.add_unjoined());
     world.cluster.run_ms(1_000);
-    assert!(world.knock(1, newcomer, &invitation).is_ok(), "any member opens");
-    assert!(world.knock(1, newcomer, &invitation).is_ok(), "the answer may have been lost");
-    world.enter(1, newcomer);
+    assert!(world.request_join(1, newcomer, &invitation).is_ok(), "any member opens");
+    assert!(world.request_join(1, newcomer, &invitation).is_ok(), "the answer may have been lost");
+    world.start_joined(1, newcomer);
     world.cluster.run_ms(1_000);
-    let refused = world.knock(0, other, &invitation).expect_err("used is used").to_string();
+    let refused = world.request_join(0, other, &invitation).expect_err("used is used").to_string();
     assert!(refused.contains("another node has already used"), "{refused}");
     let late = world.invite(0).expect("a member invites");
     world.cluster.run_ms(INVITATION_TTL.as_millis() as u64);
-    let refused = world.knock(0, other, &late).expect_err("it is over").to_string();
+    let refused = world.request_join(0, other, &late).expect_err("it is over").to_string();
     assert!(refused.contains("expired"), "{refused}");
     let void = world.invite(0).expect("a member invites");
     world.expel(1, 0);
     world.cluster.run_ms(1_000);
-    assert!(world.knock(1, other, &void).is_err(), "whoever was put out may have made it");
+    assert!(world.request_join(1, other, &void).is_err(), "whoever was put out may have made it");
 }
 
 #[test]
-fn a_cluster_has_so_many_members_and_no_more() {
+fn cluster_size_is_limited() {
     let mut world = World::of(1);
     let number = |number: usize| NodeId(std::array::from_fn(|at| (number >> (8 * (at % 8))) as u8));
     let all: Vec<Statement> = (1..MAX_MEMBERS).map(|at| world.by_key(StatementKind::Admit, number(at))).collect();
     let too_many = all[..=MAX_STATEMENTS_AT_ONCE].to_vec();
-    assert!(world.cluster.ask(0, TellRoster(too_many)).is_err());
+    assert!(world.cluster.ask(0, SubmitStatements(too_many)).is_err());
     for some in all.chunks(MAX_STATEMENTS_AT_ONCE) {
-        world.cluster.ask(0, TellRoster(some.to_vec())).expect("the key signed it");
+        world.cluster.ask(0, SubmitStatements(some.to_vec())).expect("the key signed it");
     }
-    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
-    let refused = world.knock(0, newcomer, &invitation).expect_err("it is full").to_string();
+    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
+    let refused = world.request_join(0, newcomer, &invitation).expect_err("it is full").to_string();
     assert!(refused.contains("maximum number of members"), "{refused}");
 }
 
 #[test]
-fn whoever_is_out_is_heard_by_nobody_and_serves_nobody() {
+fn removed_node_is_rejected_by_peers_and_stops_serving() {
     let mut world = World::of(3);
     world.expel(0, 2);
     world.settle();
@@ -67,10 +69,10 @@ fn whoever_is_out_is_heard_by_nobody_and_serves_nobody() {
     for place in [0, 1] {
         let view = &world.cluster.nodes[place].view;
         assert!(!view.pinned.contains_key(&out) && view.token_keys.values().all(|key| key.owner != out));
-        let seed = world.cluster.seed_of(2);
+        let seed = world.cluster.peer_info(2);
         assert!(world.cluster.ask(place, PinPeer(seed)).is_err(), "it is out for ever");
     }
-    world.cluster.define(2, "written-apart");
+    world.cluster.define_scope(2, "written-apart");
     world.settle();
     assert!(!world.cluster.converged());
 }
@@ -93,7 +95,7 @@ fn member_that_lost_its_database_unpins_the_invitee_of_an_expelled_node() {
     world.cluster.boot(0).expect("the node boots without its database");
     world.settle();
     let view = &world.cluster.nodes[0].view;
-    assert!(view.roster.is_out(world.id(2)));
+    assert!(view.roster.is_removed(world.id(2)));
     assert_eq!(view.pinned.keys().copied().collect::<Vec<_>>(), [world.id(1)]);
     assert!(view.token_keys.values().all(|key| key.owner != id));
 }
@@ -112,7 +114,7 @@ fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissi
     world.cluster.boot(0).expect("the node boots without its database");
     assert_eq!(world.cluster.nodes[0].view.pinned.len(), 4);
     let expulsion = world.by_key(StatementKind::Remove, world.id(1));
-    world.cluster.ask(0, TellRoster(vec![expulsion])).expect("the key signed it");
+    world.cluster.ask(0, SubmitStatements(vec![expulsion])).expect("the key signed it");
     let pinned: Vec<NodeId> = world.cluster.nodes[0].view.pinned.keys().copied().collect();
     assert_eq!(pinned, [world.id(2)], "only the node's own invitee remains");
     let rows = world.cluster.nodes[0].disk.keys();
@@ -123,15 +125,15 @@ fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissi
 #[test]
 fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
     let mut world = World::of(2);
-    let (inviter, invitee) = (world.stranger(), world.stranger());
+    let (inviter, invitee) = (world.add_unjoined(), world.add_unjoined());
     (1..4).for_each(|place| world.cluster.kill(place));
     let (key, now) = (world.key.public(), world.cluster.now(0).wall);
     for (author, subject) in [(1, inviter), (inviter, invitee)] {
         let signer = world.cluster.nodes[author].keys.signer();
         let admission = Statement::sign(signer, &key, (StatementKind::Admit, world.id(subject)), None, now);
-        world.cluster.ask(0, TellRoster(vec![admission])).expect("a member signed it");
+        world.cluster.ask(0, SubmitStatements(vec![admission])).expect("a member signed it");
     }
-    let seed = world.cluster.seed_of(invitee);
+    let seed = world.cluster.peer_info(invitee);
     world.cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
     world.cluster.kill(0);
     world.cluster.lose_disk(0);
@@ -139,12 +141,12 @@ fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
     let pinned = &world.cluster.nodes[0].view.pinned;
     assert!(pinned.contains_key(&world.id(invitee)) && !pinned.contains_key(&world.id(inviter)));
     let expulsion = world.by_key(StatementKind::Remove, world.id(1));
-    world.cluster.ask(0, TellRoster(vec![expulsion])).expect("the key signed it");
+    world.cluster.ask(0, SubmitStatements(vec![expulsion])).expect("the key signed it");
     assert!(world.cluster.nodes[0].view.pinned.is_empty());
 }
 
 #[test]
-fn what_was_said_long_ago_can_be_ended() {
+fn roster_reset_discards_old_statements() {
     let mut world = World::of(1);
     for _ in 0..3 {
         let guest = world.grow(0);
@@ -158,20 +160,20 @@ fn what_was_said_long_ago_can_be_ended() {
     let anew = world.by_key(StatementKind::Reset, world.id(0));
     world.cluster.run_ms(10);
     let all = [0, stays].map(|place| world.by_key(StatementKind::Admit, world.id(place)));
-    world.cluster.ask(0, TellRoster(all.into_iter().chain([anew]).collect())).expect("the key signed it");
+    world.cluster.ask(0, SubmitStatements(all.into_iter().chain([anew]).collect())).expect("the key signed it");
     world.settle();
     assert_eq!(said(&world), 3);
     assert_eq!(world.members(stays), [0, stays].map(|place| world.id(place)).into());
 }
 
 #[test]
-fn the_last_one_of_whom_others_rest_needs_the_key() {
+fn last_inviter_cannot_leave_without_the_cluster_key() {
     let mut world = World::of(1);
     let (second, third) = (world.grow(0), 2);
     world.settle();
     assert_eq!(world.grow(second), third);
     world.settle();
-    assert!(matches!(world.cluster.ask(0, Leave), Ok(Departure::NeedsKey(resting)) if resting.len() == 2));
+    assert!(matches!(world.cluster.ask(0, Leave), Ok(LeaveOutcome::NeedsKey(resting)) if resting.len() == 2));
     assert!(world.leave(second), "the first one signs in whom it had brought in");
     let all = [0, third].map(|place| world.id(place));
     assert_eq!(world.members(0), all.into());
@@ -179,7 +181,7 @@ fn the_last_one_of_whom_others_rest_needs_the_key() {
 }
 
 #[test]
-fn an_invitation_made_ahead_ends_with_its_maker() {
+fn invitation_is_invalid_after_its_creator_is_expelled() {
     let mut world = World::of(3);
     let (key, thief) = (world.key.public(), world.cluster.nodes[2].keys.clone());
     let invitation = world.invite(2).expect("a member invites");
@@ -194,23 +196,23 @@ fn an_invitation_made_ahead_ends_with_its_maker() {
     let name = name.map(|(id, _)| id.id).next().expect("all nodes heard of it");
     let later = world.cluster.now(0).wall.after(std::time::Duration::from_secs(60));
     let forged = Statement::sign(thief.signer(), &key, (StatementKind::Invites, NodeId(name)), None, later);
-    world.cluster.ask(0, Plant(EntryId::new(EntryKind::INVITATION, name), EntryValue::new(&forged.to_bytes())));
+    world.cluster.ask(0, InsertEntry(EntryId::new(EntryKind::INVITATION, name), EntryValue::new(&forged.to_bytes())));
     world.cluster.run_ms(61_000);
-    let newcomer = world.stranger();
-    let refused = world.knock(0, newcomer, &invitation).expect_err("its maker is out").to_string();
+    let newcomer = world.add_unjoined();
+    let refused = world.request_join(0, newcomer, &invitation).expect_err("its maker is out").to_string();
     assert!(refused.contains("a node was expelled after"), "{refused}");
 }
 
 /// A question that stores an arbitrary entry, as any member could.
-struct Plant(EntryId, EntryValue);
+struct InsertEntry(EntryId, EntryValue);
 
-impl Question for Plant {
+impl Question for InsertEntry {
     type Answer = ();
 
     const NAME: &'static str = "plant";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
-        let Plant(entry, value) = self;
+        let InsertEntry(entry, value) = self;
         let expiry = on.now.wall.after(std::time::Duration::from_secs(7200));
         let change = Change::Enter { entry: *entry, value: value.clone(), expiry, owner: None };
         Outcome::Done { answer: (), changes: vec![change] }
@@ -218,26 +220,26 @@ impl Question for Plant {
 }
 
 #[test]
-fn a_newcomer_whose_door_died_is_let_in_by_another() {
+fn new_node_joins_through_another_member_when_its_inviter_fails() {
     let mut world = World::of(3);
-    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
-    world.knock(0, newcomer, &invitation).expect("the invitation is good");
+    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
+    world.request_join(0, newcomer, &invitation).expect("the invitation is good");
     world.cluster.run_ms(1_000);
     world.cluster.kill(0);
     let id = world.id(newcomer);
     assert!(world.cluster.nodes[1].view.roster.is_member(id), "what was said has spread");
-    world.knock(1, newcomer, &invitation).expect("the same node may ask again");
+    world.request_join(1, newcomer, &invitation).expect("the same node may ask again");
     assert!(world.cluster.nodes[1].view.pinned.contains_key(&id), "and is heard from now on");
 }
 
 #[test]
-fn a_flood_of_statements_moves_nobody_else() {
+fn statement_flood_does_not_affect_other_members() {
     let mut world = World::of(3);
     let (key, thief, now) = (world.key.public(), world.cluster.nodes[2].keys.clone(), world.cluster.now(0).wall);
     let invented = |number: u32| NodeId(std::array::from_fn(|at| number.to_be_bytes()[at % 4]));
     let flood = (0..1500)
         .map(|number| Statement::sign(thief.signer(), &key, (StatementKind::Admit, invented(number)), None, now));
-    world.cluster.ask(2, Utter(flood.collect()));
+    world.cluster.ask(2, PublishStatements(flood.collect()));
     world.settle();
     world.settle();
     let members = world.members(0);
@@ -258,13 +260,13 @@ fn a_flood_of_statements_moves_nobody_else() {
 }
 
 #[test]
-fn what_a_thief_read_opens_nothing() {
+fn revoking_everything_replaces_an_expelled_nodes_wrapping_keys() {
     let mut world = World::of(3);
     let read = world.wrapping(2);
     assert!(!read.is_empty());
     world.expel(0, 2);
     world.settle();
-    let administrators = world.cluster.ask(1, EndEverything).expect("it is asked of a member");
+    let administrators = world.cluster.ask(1, RevokeEverything).expect("it is asked of a member");
     world.settle();
     let view = &world.cluster.nodes[1].view;
     assert!(!administrators.is_empty() && administrators.iter().all(|name| view.is_admin(name)));
@@ -278,9 +280,9 @@ fn what_a_thief_read_opens_nothing() {
 }
 
 #[test]
-fn where_the_directory_names_the_nodes_nobody_else_joins() {
+fn directory_allowlist_rejects_unlisted_nodes() {
     let mut world = World::of(2);
-    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
+    let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     let say = |world: &mut World, names: &[&str], is_current: bool| {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
         let hosts = Some(Hosts { names, is_current });
@@ -291,40 +293,41 @@ fn where_the_directory_names_the_nodes_nobody_else_joins() {
         }
         world.settle();
     };
-    let refused = |world: &mut World| world.knock(0, newcomer, &invitation).expect_err("it may not join").to_string();
+    let refused =
+        |world: &mut World| world.request_join(0, newcomer, &invitation).expect_err("it may not join").to_string();
     say(&mut world, &["n1", "n2"], true);
     assert!(refused(&mut world).contains("not listed in the directory or in gossip.allowed_nodes"));
     say(&mut world, &["n1", "n2", "n3"], false);
     assert!(refused(&mut world).contains("the directory is unreachable"));
     say(&mut world, &["n1", "n2", "n3"], true);
-    world.knock(0, newcomer, &invitation).expect("the directory names it");
-    world.enter(0, newcomer);
+    world.request_join(0, newcomer, &invitation).expect("the directory names it");
+    world.start_joined(0, newcomer);
     world.settle();
-    world.cluster.define(newcomer, "by-the-newcomer");
+    world.cluster.define_scope(newcomer, "by-the-newcomer");
     world.settle();
     assert!(world.cluster.converged());
 
     // Members keep gossiping while the directory is down. A node that it no longer lists is ignored.
     say(&mut world, &["n1", "n2", "n3"], false);
-    world.cluster.define(newcomer, "while-it-is-silent");
+    world.cluster.define_scope(newcomer, "while-it-is-silent");
     world.settle();
     assert!(world.cluster.converged());
     say(&mut world, &[], true);
-    world.cluster.define(newcomer, "by-nobody");
+    world.cluster.define_scope(newcomer, "by-nobody");
     world.settle();
     assert!(!world.cluster.converged());
 }
 
 /// A new node presents a Kerberos ticket of this host.
-fn knock_by_host(world: &mut World, newcomer: usize, host: &str) -> Result<(), HostFault> {
-    let (node, keys) = (world.cluster.seed_of(newcomer), &world.cluster.nodes[newcomer].keys);
-    let by_newcomer = keys.signer().sign(&joining(&node));
+fn join_by_host(world: &mut World, newcomer: usize, host: &str) -> Result<(), HostFault> {
+    let (node, keys) = (world.cluster.peer_info(newcomer), &world.cluster.nodes[newcomer].keys);
+    let by_newcomer = keys.signer().sign(&join_message(&node));
     world.cluster.ask(0, JoinByHost { node, principal: format!("HTTP/{host}@REALM"), by_newcomer })
 }
 
 #[track_caller]
-fn is_refused(world: &mut World, newcomer: usize, host: &str, why: &str) {
-    let fault = knock_by_host(world, newcomer, host).expect_err(why).to_string();
+fn assert_refused(world: &mut World, newcomer: usize, host: &str, why: &str) {
+    let fault = join_by_host(world, newcomer, host).expect_err(why).to_string();
     assert!(fault.contains(why), "{fault}");
 }
 
@@ -337,47 +340,47 @@ fn configure(world: &mut World, change: impl Fn(&mut Config)) {
 
 /// A new node on the host of another one.
 fn successor(world: &mut World, former: usize) -> usize {
-    let (next, address) = (world.stranger(), world.cluster.nodes[former].config.address.clone());
+    let (next, address) = (world.add_unjoined(), world.cluster.nodes[former].config.address.clone());
     world.cluster.nodes[next].config = Arc::new(Config { address, ..(*world.cluster.nodes[next].config).clone() });
     next
 }
 
 #[test]
-fn a_host_that_is_named_brings_in_one_node_after_the_other() {
+fn listed_host_admits_one_node_at_a_time() {
     let mut world = World::of(2);
-    let first = world.stranger();
-    is_refused(&mut world, first, "n3", "in this cluster's realm");
+    let first = world.add_unjoined();
+    assert_refused(&mut world, first, "n3", "in this cluster's realm");
     configure(&mut world, |config| config.gossip.kerberos_realm = "OTHER".into());
-    is_refused(&mut world, first, "n3", "in this cluster's realm");
+    assert_refused(&mut world, first, "n3", "in this cluster's realm");
     configure(&mut world, |config| config.gossip.kerberos_realm = "REALM".into());
-    is_refused(&mut world, first, "n3", "not listed in gossip.allowed_nodes or in the directory");
+    assert_refused(&mut world, first, "n3", "not listed in gossip.allowed_nodes or in the directory");
     configure(&mut world, |config| config.directory_hosts = Some(Hosts::default()));
-    is_refused(&mut world, first, "n3", "the directory is unreachable");
+    assert_refused(&mut world, first, "n3", "the directory is unreachable");
     configure(&mut world, |config| {
         config.directory_hosts = None;
         config.allowed_nodes = ["n2", "n3", "n4"].map(str::to_owned).into();
     });
-    is_refused(&mut world, first, "n4", "does not match its Kerberos ticket");
-    is_refused(&mut world, first, "n3@REALM", "does not match its Kerberos ticket");
-    knock_by_host(&mut world, first, "n3").expect("the allowlist names it");
-    knock_by_host(&mut world, first, "n3").expect("the answer may have been lost");
-    world.enter(0, first);
+    assert_refused(&mut world, first, "n4", "does not match its Kerberos ticket");
+    assert_refused(&mut world, first, "n3@REALM", "does not match its Kerberos ticket");
+    join_by_host(&mut world, first, "n3").expect("the allowlist names it");
+    join_by_host(&mut world, first, "n3").expect("the answer may have been lost");
+    world.start_joined(0, first);
     world.settle();
 
     // The next node on that host has other keys, and must wait until the first has left.
     let next = successor(&mut world, first);
-    is_refused(&mut world, next, "n3", "this host already has a node");
+    assert_refused(&mut world, next, "n3", "this host already has a node");
     assert!(world.leave(first));
-    knock_by_host(&mut world, next, "n3").expect("the former node left");
+    join_by_host(&mut world, next, "n3").expect("the former node left");
     world.settle();
     world.expel(0, next);
     world.settle();
     let last = successor(&mut world, next);
-    is_refused(&mut world, last, "n3", "an administrator must invite");
+    assert_refused(&mut world, last, "n3", "an administrator must invite");
 }
 
 #[test]
-fn the_host_of_a_node_that_was_put_out_takes_an_invitation() {
+fn host_of_an_expelled_node_requires_an_invitation() {
     let mut world = World::of(2);
     configure(&mut world, |config| {
         config.gossip.kerberos_realm = "REALM".into();
@@ -389,14 +392,14 @@ fn the_host_of_a_node_that_was_put_out_takes_an_invitation() {
     world.expel(0, former);
     world.settle();
     let next = successor(&mut world, former);
-    is_refused(&mut world, next, "n3", "an administrator must invite");
+    assert_refused(&mut world, next, "n3", "an administrator must invite");
     let anew = world.by_key(StatementKind::Reset, world.id(0));
     world.cluster.run_ms(10);
     let all = [0, 1].map(|place| world.by_key(StatementKind::Admit, world.id(place)));
-    world.cluster.ask(0, TellRoster(all.into_iter().chain([anew]).collect())).expect("the key signed it");
+    world.cluster.ask(0, SubmitStatements(all.into_iter().chain([anew]).collect())).expect("the key signed it");
     world.settle();
-    assert!(!world.cluster.nodes[0].view.roster.is_out(world.id(former)));
-    is_refused(&mut world, next, "n3", "an administrator must invite");
+    assert!(!world.cluster.nodes[0].view.roster.is_removed(world.id(former)));
+    assert_refused(&mut world, next, "n3", "an administrator must invite");
     let invitation = world.invite(0).expect("a member invites");
-    world.knock(0, next, &invitation).expect("an administrator invited it");
+    world.request_join(0, next, &invitation).expect("an administrator invited it");
 }

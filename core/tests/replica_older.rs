@@ -5,25 +5,28 @@ use std::sync::Arc;
 
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EditClient, Password, SetDisabled};
-use symbolon_core::ask::{Change, Context, Outcome, Question, at_once};
 use symbolon_core::config::{Config, Without};
 use symbolon_core::login::{LogIn, OpenSession};
-use symbolon_core::state::{CellId, Client, ClientAuthMethod, EntryKind, Member, Profile, TABLE, Value};
+use symbolon_core::request::{Change, Context, Outcome, Question, try_from_view};
+use symbolon_core::state::{
+    COLLECTIONS, CellId, Client, ClientAuthMethod, CollectionValue, EntryKind, Profile, Value,
+};
 
 use crate::common::cluster::{Cluster, shop};
 
 /// An older build, which lacks everything that was added after clients and scopes.
 fn older() -> Without {
-    let collections = TABLE.iter().map(|kind| kind.collection.0).filter(|number| *number >= Profile::COLLECTION.0);
+    let collections =
+        COLLECTIONS.iter().map(|kind| kind.collection.0).filter(|number| *number >= Profile::COLLECTION.0);
     Without { collections: collections.collect(), entries: [EntryKind::CUTOFF.0].into(), ..Without::default() }
 }
 
 /// Restarts a node as a different build.
-fn becomes(cluster: &mut Cluster, place: usize, without: Without) {
-    cluster.kill(place);
-    let config = (*cluster.nodes[place].config).clone();
-    cluster.nodes[place].config = Arc::new(Config { without, ..config });
-    cluster.boot(place).expect("the disk of another version is sound");
+fn restart_as(cluster: &mut Cluster, index: usize, without: Without) {
+    cluster.kill(index);
+    let config = (*cluster.nodes[index].config).clone();
+    cluster.nodes[index].config = Arc::new(Config { without, ..config });
+    cluster.boot(index).expect("the disk of another version is sound");
     cluster.run_ms(5_000);
 }
 
@@ -31,7 +34,7 @@ fn becomes(cluster: &mut Cluster, place: usize, without: Without) {
 fn chain() -> Cluster {
     let mut cluster = Cluster::of(3);
     cluster.split(0, 2, true);
-    becomes(&mut cluster, 1, older());
+    restart_as(&mut cluster, 1, older());
     cluster
 }
 
@@ -42,15 +45,15 @@ fn add_eva(cluster: &mut Cluster) {
     cluster.run_ms(5_000);
 }
 
-fn sign_in(cluster: &mut Cluster, place: usize) -> Option<String> {
+fn sign_in(cluster: &mut Cluster, index: usize) -> Option<String> {
     let question = LogIn { username: "eva".into(), password: "secret".to_owned().into() };
-    cluster.ask(place, question).ok()?.signed_in().map(|logged_in| logged_in.cookie.to_string())
+    cluster.ask(index, question).ok()?.signed_in().map(|logged_in| logged_in.cookie.to_string())
 }
 
-fn is_open(cluster: &Cluster, place: usize, cookie: &str) -> bool {
-    let node = &cluster.nodes[place];
+fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
+    let node = &cluster.nodes[index];
     let question = OpenSession { cookie: cookie.to_owned().into() };
-    at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|session| session.is_ok())
+    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 #[test]
@@ -63,7 +66,7 @@ fn users_and_the_end_of_their_sessions_pass_through_a_node_that_knows_neither() 
     cluster.ask(0, SetDisabled { name: "eva".into(), disabled: true }).expect("she is there");
     cluster.run_ms(10_000);
     assert!(!is_open(&cluster, 2, &cookie) && sign_in(&mut cluster, 2).is_none());
-    let root = |place: usize| cluster.nodes[place].view.cells.root();
+    let root = |index: usize| cluster.nodes[index].view.cells.root();
     assert!(root(0) == root(1) && root(1) == root(2), "all hold the same, known or not");
 }
 
@@ -71,10 +74,10 @@ fn users_and_the_end_of_their_sessions_pass_through_a_node_that_knows_neither() 
 fn a_disk_that_an_older_build_had_for_a_while_has_lost_nothing() {
     let mut cluster = Cluster::of(2);
     add_eva(&mut cluster);
-    becomes(&mut cluster, 0, older());
+    restart_as(&mut cluster, 0, older());
     assert!(cluster.nodes[0].view.user("eva").is_none());
     let id = cluster.create_client(0);
-    becomes(&mut cluster, 0, Without::default());
+    restart_as(&mut cluster, 0, Without::default());
     assert_eq!(cluster.nodes[0].view.user("eva").expect("she is still there").profile.name.as_deref(), Some("Eva"));
     assert!(sign_in(&mut cluster, 0).is_some() && cluster.nodes[0].view.get::<Client>(&id).is_some());
     cluster.assert_converged();

@@ -11,29 +11,29 @@ use crate::common::cluster::Cluster;
 const HOUR_MS: u64 = 3_600_000;
 
 /// How often a node reported a peer of this name as lost, and as back.
-fn reports(cluster: &Cluster, place: usize, peer: &str) -> (usize, usize) {
-    let facts = &cluster.nodes[place].facts;
+fn reports(cluster: &Cluster, index: usize, peer: &str) -> (usize, usize) {
+    let facts = &cluster.nodes[index].facts;
     let lost = facts.iter().filter(|fact| matches!(fact, Fact::PeerLost { name, .. } if **name == *peer));
     let back = facts.iter().filter(|fact| matches!(fact, Fact::PeerBack { name, .. } if **name == *peer));
     (lost.count(), back.count())
 }
 
-fn apart(cluster: &Cluster, place: usize) -> Option<&'static str> {
-    let readiness = &cluster.nodes[place].view.readiness;
+fn isolation_reason(cluster: &Cluster, index: usize) -> Option<&'static str> {
+    let readiness = &cluster.nodes[index].view.readiness;
     assert!(readiness.is_ready(), "a node that stands apart still serves: {readiness:?}");
     readiness.apart.as_ref().map(|(name, _)| *name)
 }
 
-fn pin(cluster: &mut Cluster, place: usize, other: usize) {
-    let seed = cluster.seed_of(other);
-    cluster.ask(place, PinPeer(seed)).expect("it can be pinned");
+fn pin(cluster: &mut Cluster, index: usize, other: usize) {
+    let seed = cluster.peer_info(other);
+    cluster.ask(index, PinPeer(seed)).expect("it can be pinned");
 }
 
-fn allow(cluster: &mut Cluster, place: usize, listed: &[&str]) {
+fn allow(cluster: &mut Cluster, index: usize, listed: &[&str]) {
     let allowed_nodes = listed.iter().map(|entry| (*entry).to_owned()).collect();
-    let config = Arc::new(Config { allowed_nodes, ..(*cluster.nodes[place].config).clone() });
-    cluster.nodes[place].config = config.clone();
-    cluster.handle(place, Event::Reconfigure(config));
+    let config = Arc::new(Config { allowed_nodes, ..(*cluster.nodes[index].config).clone() });
+    cluster.nodes[index].config = config.clone();
+    cluster.handle(index, Event::Reconfigure(config));
 }
 
 #[test]
@@ -46,9 +46,9 @@ fn a_peer_is_reported_once_when_it_is_lost_and_once_when_it_is_back() {
     cluster.run_ms(HOUR_MS);
     cluster.boot(2).expect("its disk is sound");
     cluster.run_ms(60_000);
-    for place in 0..2 {
-        assert_eq!(reports(&cluster, place, "n3"), (1, 1));
-        assert_eq!(reports(&cluster, place, "n1"), (0, 0));
+    for index in 0..2 {
+        assert_eq!(reports(&cluster, index, "n3"), (1, 1));
+        assert_eq!(reports(&cluster, index, "n1"), (0, 0));
     }
     let away = |fact: &Fact| matches!(fact, Fact::PeerBack { away_ms, .. } if *away_ms >= HOUR_MS);
     assert!(cluster.nodes[0].facts.iter().any(away));
@@ -82,33 +82,33 @@ fn a_restart_and_a_link_that_works_one_way_cause_no_alternating_reports() {
 }
 
 #[test]
-fn who_is_taken_off_the_allowlists_stands_apart_until_it_is_back_on_them() {
+fn node_is_isolated_while_removed_from_the_allowlists() {
     let mut cluster = Cluster::of(3);
     allow(&mut cluster, 0, &["n1", "n2"]);
     cluster.run_ms(120_000);
-    assert_eq!(apart(&cluster, 2), None, "one peer still admits it");
+    assert_eq!(isolation_reason(&cluster, 2), None, "one peer still admits it");
     allow(&mut cluster, 1, &["n1", "n2"]);
     cluster.run_ms(120_000);
-    assert_eq!([0, 1, 2].map(|place| apart(&cluster, place)), [None, None, Some("not_admitted")]);
+    assert_eq!([0, 1, 2].map(|index| isolation_reason(&cluster, index)), [None, None, Some("not_admitted")]);
     allow(&mut cluster, 1, &[]);
     cluster.run_ms(60_000);
-    assert_eq!(apart(&cluster, 2), None);
+    assert_eq!(isolation_reason(&cluster, 2), None);
 }
 
 #[test]
 fn a_newcomer_is_part_of_the_cluster_as_soon_as_it_is_pinned_there() {
-    let mut cluster = Cluster::strangers(2);
+    let mut cluster = Cluster::unpinned(2);
     pin(&mut cluster, 0, 1);
     cluster.run_ms(60_000);
-    assert_eq!((apart(&cluster, 0), apart(&cluster, 1)), (Some("not_admitted"), None));
+    assert_eq!((isolation_reason(&cluster, 0), isolation_reason(&cluster, 1)), (Some("not_admitted"), None));
     pin(&mut cluster, 1, 0);
     cluster.run_ms(1_000);
-    assert_eq!((apart(&cluster, 0), apart(&cluster, 1)), (None, None));
+    assert_eq!((isolation_reason(&cluster, 0), isolation_reason(&cluster, 1)), (None, None));
 }
 
 #[test]
 fn a_node_that_no_round_succeeds_with_has_not_joined() {
-    let mut cluster = Cluster::strangers(2);
+    let mut cluster = Cluster::unpinned(2);
     let config = Config { cluster: "other".into(), ..(*cluster.nodes[0].config).clone() };
     cluster.kill(0);
     cluster.nodes[0].config = Arc::new(config);
@@ -116,18 +116,18 @@ fn a_node_that_no_round_succeeds_with_has_not_joined() {
     pin(&mut cluster, 0, 1);
     pin(&mut cluster, 1, 0);
     cluster.run_ms(60_000);
-    assert_eq!(apart(&cluster, 0), Some("not_joined"));
+    assert_eq!(isolation_reason(&cluster, 0), Some("not_joined"));
 }
 
 #[test]
-fn a_lone_survivor_does_not_stand_apart() {
+fn lone_survivor_is_not_reported_as_isolated() {
     let mut cluster = Cluster::of(3);
     cluster.kill(1);
     cluster.kill(2);
     cluster.run_ms(120_000);
-    assert_eq!(apart(&cluster, 0), None);
+    assert_eq!(isolation_reason(&cluster, 0), None);
     cluster.kill(0);
     cluster.boot(0).expect("its disk is sound");
     cluster.run_ms(120_000);
-    assert_eq!(apart(&cluster, 0), None);
+    assert_eq!(isolation_reason(&cluster, 0), None);
 }

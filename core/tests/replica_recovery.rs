@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use symbolon_core::admin::{
-    AcceptDatabase, DeleteUser, DuringBootstrap, EditUser, Password, Review, SetDisabled, WithdrawSigningKey,
+    AcceptDatabase, DeleteUser, DuringBootstrap, EditUser, Password, RecoveryReview, SetDisabled, WithdrawSigningKey,
 };
-use symbolon_core::ask::{Actor, Unavailable};
 use symbolon_core::config::{Config, StaticUser};
-use symbolon_core::login::{LogIn, LoginFault, OpenSession, Passed};
+use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession};
 use symbolon_core::oauth::jwks_is_complete;
 use symbolon_core::replica::{Row, Table};
-use symbolon_core::state::{Member, Profile, Unconfirmed};
+use symbolon_core::request::{Actor, Unavailable};
+use symbolon_core::state::{CollectionValue, Profile, RecoveryMark};
 use symbolon_core::testkit::{self, ADMINS, PASSWORD, USER};
 use symbolon_core::wire::imports::{self, ImportRecord};
 
@@ -31,7 +31,7 @@ fn with_root() -> Config {
 /// A cluster that has imported `root`, with a backup of each node from before `root` was deleted.
 fn after_deleting_root(count: usize) -> (Cluster, Vec<Disk>) {
     let mut cluster = Cluster::of(count);
-    (0..count).for_each(|place| cluster.reconfigure(place, with_root()));
+    (0..count).for_each(|index| cluster.reconfigure(index, with_root()));
     cluster.run_ms(3_000);
     let backups = cluster.nodes.iter().map(|node| node.disk.clone()).collect();
     cluster.ask(0, DeleteUser { name: "root".into() }).expect("root was imported");
@@ -39,28 +39,28 @@ fn after_deleting_root(count: usize) -> (Cluster, Vec<Disk>) {
     (cluster, backups)
 }
 
-fn restart(cluster: &mut Cluster, place: usize) {
-    cluster.kill(place);
-    cluster.boot(place).expect("the disk is sound");
+fn restart(cluster: &mut Cluster, index: usize) {
+    cluster.kill(index);
+    cluster.boot(index).expect("the disk is sound");
 }
 
-fn lose_database(cluster: &mut Cluster, place: usize) {
-    cluster.lose_disk(place);
-    restart(cluster, place);
+fn lose_database(cluster: &mut Cluster, index: usize) {
+    cluster.lose_disk(index);
+    restart(cluster, index);
 }
 
-fn restore(cluster: &mut Cluster, place: usize, backup: &Disk) {
+fn restore(cluster: &mut Cluster, index: usize, backup: &Disk) {
     let mut disk = backup.clone();
-    disk.extend(testkit::after_loss(&cluster.nodes[place].disk));
+    disk.extend(testkit::after_loss(&cluster.nodes[index].disk));
     let meta: Row = testkit::rows(&disk).find(|row| row.table == Table::Meta).expect("the node has booted");
-    testkit::write(&mut disk, vec![meta.put_back(cluster.now(place).wall).expect("a meta row")]);
-    cluster.nodes[place].disk = disk;
-    restart(cluster, place);
+    testkit::write(&mut disk, vec![meta.mark_restored(cluster.now(index).wall).expect("a meta row")]);
+    cluster.nodes[index].disk = disk;
+    restart(cluster, index);
 }
 
 #[track_caller]
-fn assert_unconfirmed(cluster: &Cluster, place: usize, cause: Unconfirmed) {
-    let view = &cluster.nodes[place].view;
+fn assert_unconfirmed(cluster: &Cluster, index: usize, cause: RecoveryMark) {
+    let view = &cluster.nodes[index].view;
     assert_eq!(view.unconfirmed(), Some(cause));
     for list in [&view.readiness.reasons, &view.readiness.alarms] {
         assert!(list.iter().any(|(name, _)| *name == "unconfirmed"), "{list:?}");
@@ -85,24 +85,24 @@ fn login(user: &str, password: &str) -> LogIn {
     LogIn { username: user.into(), password: password.to_owned().into() }
 }
 
-fn session(passed: Result<Passed, LoginFault>) -> impl Fn() -> OpenSession {
-    let Ok(Passed::In(logged_in)) = passed else { panic!("the login failed") };
+fn session(passed: Result<FirstFactorResult, LoginFault>) -> impl Fn() -> OpenSession {
+    let Ok(FirstFactorResult::In(logged_in)) = passed else { panic!("the login failed") };
     move || OpenSession { cookie: logged_in.cookie.clone() }
 }
 
-fn signing_key(cluster: &Cluster, place: usize) -> Arc<str> {
-    cluster.nodes[place].view.signer.as_ref().expect("the node is ready").kid.clone()
+fn signing_key(cluster: &Cluster, index: usize) -> Arc<str> {
+    cluster.nodes[index].view.signer.as_ref().expect("the node is ready").kid.clone()
 }
 
 /// Adds a node as `init --like` does.
 fn add_joining(cluster: &mut Cluster, name: &str) -> usize {
-    let place = cluster.add(name);
-    cluster.reconfigure(place, with_root());
-    let record = ImportRecord { node: cluster.nodes[place].keys.node(), is_joining: true, users: [].into() };
-    cluster.nodes[place].disk = [((Table::Imports, imports::KEY.to_vec()), record.to_bytes())].into();
-    restart(cluster, place);
+    let index = cluster.add(name);
+    cluster.reconfigure(index, with_root());
+    let record = ImportRecord { node: cluster.nodes[index].keys.node(), is_joining: true, users: [].into() };
+    cluster.nodes[index].disk = [((Table::Imports, imports::KEY.to_vec()), record.to_bytes())].into();
+    restart(cluster, index);
     cluster.run_ms(100);
-    place
+    index
 }
 
 #[test]
@@ -111,10 +111,10 @@ fn member_with_lost_database_waits_for_its_peer_and_does_not_reimport() {
     cluster.kill(1);
     lose_database(&mut cluster, 0);
     cluster.run_ms(ALONE_MS);
-    assert_unconfirmed(&cluster, 0, Unconfirmed::Lost);
+    assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
     restart(&mut cluster, 0);
     cluster.run_ms(ALONE_MS);
-    assert_unconfirmed(&cluster, 0, Unconfirmed::Lost);
+    assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
     restart(&mut cluster, 1);
     cluster.run_ms(5_000);
     assert_all_serve(&cluster);
@@ -142,10 +142,10 @@ fn lone_node_with_lost_database_serves_only_after_acceptance_and_without_the_use
     assert!(cluster.ask(0, AcceptDatabase).is_err(), "a confirmed database cannot be accepted");
     lose_database(&mut cluster, 0);
     cluster.run_ms(ALONE_MS);
-    assert_unconfirmed(&cluster, 0, Unconfirmed::Lost);
+    assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
     let call = cluster.begin_as(0, Actor::Anonymous("192.0.2.1".into()), scope("read"), None);
     assert!(matches!(cluster.answers.remove(&call), Some((Err(Unavailable::Down(_)), _))));
-    assert_eq!(cluster.ask(0, AcceptDatabase), Ok(Review { administrators: vec![], providers: vec![] }));
+    assert_eq!(cluster.ask(0, AcceptDatabase), Ok(RecoveryReview { administrators: vec![], providers: vec![] }));
     restart(&mut cluster, 0);
     cluster.run_ms(3_000);
     assert_all_serve(&cluster);
@@ -174,7 +174,7 @@ fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
     cluster.kill(1);
     restore(&mut cluster, 0, &backups[0]);
     cluster.run_ms(ALONE_MS);
-    assert_unconfirmed(&cluster, 0, Unconfirmed::Restored);
+    assert_unconfirmed(&cluster, 0, RecoveryMark::Restored);
     assert!(cluster.ask(0, login("root", "first")).is_err() && cluster.ask(0, alice()).is_err());
     restart(&mut cluster, 1);
     // The peer rejects a request from the millisecond of its start as stale, so the confirmation requires a retry.
@@ -187,17 +187,17 @@ fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
 fn restored_members_do_not_confirm_each_other_and_acceptance_revokes_sessions_and_keys() {
     let (mut cluster, backups) = after_deleting_root(2);
     let (alice, keys) = (session(cluster.ask(0, login(USER, PASSWORD))), [0, 1].map(|at| signing_key(&cluster, at)));
-    (0..2).for_each(|place| cluster.kill(place));
-    (0..2).for_each(|place| restore(&mut cluster, place, &backups[place]));
+    (0..2).for_each(|index| cluster.kill(index));
+    (0..2).for_each(|index| restore(&mut cluster, index, &backups[index]));
     cluster.run_ms(ALONE_MS);
-    (0..2).for_each(|place| assert_unconfirmed(&cluster, place, Unconfirmed::Restored));
-    assert_eq!(cluster.nodes[0].view.mark_of(cluster.nodes[1].keys.node()), Some(Unconfirmed::Restored));
+    (0..2).for_each(|index| assert_unconfirmed(&cluster, index, RecoveryMark::Restored));
+    assert_eq!(cluster.nodes[0].view.mark_of(cluster.nodes[1].keys.node()), Some(RecoveryMark::Restored));
     assert_eq!(cluster.ask(0, AcceptDatabase).expect("it is unconfirmed").administrators, [USER, "root"]);
     cluster.run_ms(10_000);
     assert_all_serve(&cluster);
-    for place in 0..2 {
-        assert!(keys.iter().all(|kid| !cluster.nodes[place].view.token_keys.contains_key(kid)));
-        assert!(cluster.ask(place, alice()).is_err() && cluster.ask(place, login(USER, PASSWORD)).is_ok());
+    for index in 0..2 {
+        assert!(keys.iter().all(|kid| !cluster.nodes[index].view.token_keys.contains_key(kid)));
+        assert!(cluster.ask(index, alice()).is_err() && cluster.ask(index, login(USER, PASSWORD)).is_ok());
     }
 }
 
@@ -238,10 +238,10 @@ fn acceptance_ends_open_node_invitations_but_not_later_ones() {
     let backup = world.cluster.nodes[0].disk.clone();
     restore(&mut world.cluster, 0, &backup);
     world.cluster.run_ms(100);
-    let newcomer = world.stranger();
-    assert!(world.knock(0, newcomer, &invitation).is_err());
+    let newcomer = world.add_unjoined();
+    assert!(world.request_join(0, newcomer, &invitation).is_err());
     let later = world.invite(0).expect("it is a member");
-    assert_eq!(world.knock(0, newcomer, &later), Ok(()));
+    assert_eq!(world.request_join(0, newcomer, &later), Ok(()));
 }
 
 #[test]
@@ -253,11 +253,11 @@ fn joining_node_uses_its_users_file_only_for_bootstrap() {
     let root = session(cluster.ask(one, DuringBootstrap(login("root", "first"))));
     assert!(cluster.ask(one, DuringBootstrap(root())).is_ok() && cluster.ask(one, root()).is_err());
 
-    [one, two].into_iter().for_each(|place| cluster.split(0, place, true));
-    cluster.seed_all();
+    [one, two].into_iter().for_each(|index| cluster.split(0, index, true));
+    cluster.pin_all();
     cluster.run_ms(ALONE_MS);
-    assert_eq!(cluster.nodes[one].view.unconfirmed(), Some(Unconfirmed::Joining), "n3 cannot confirm n2");
-    [one, two].into_iter().for_each(|place| cluster.split(0, place, false));
+    assert_eq!(cluster.nodes[one].view.unconfirmed(), Some(RecoveryMark::Joining), "n3 cannot confirm n2");
+    [one, two].into_iter().for_each(|index| cluster.split(0, index, false));
     cluster.run_ms(ALONE_MS);
     assert_all_serve(&cluster);
     assert!(!has_root(&cluster) && cluster.ask(one, DuringBootstrap(root())).is_err());
@@ -273,7 +273,7 @@ fn later_import_loses_against_an_earlier_change() {
     let late = cluster.add("n2");
     let imported = cluster.nodes[late].view.written(Profile::COLLECTION, USER);
     assert_eq!(imported, Some(cluster.now(late).wall), "an import is dated all the same");
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(5_000);
     assert!(cluster.ask(late, login(USER, PASSWORD)).is_err() && cluster.ask(late, login(USER, "changed")).is_ok());
     assert_eq!(cluster.nodes[late].view.user(USER).expect("she exists").profile.name.as_deref(), Some("Alice"));
@@ -284,5 +284,5 @@ fn review_omits_disabled_administrators() {
     let mut cluster = Cluster::of(1);
     cluster.reconfigure(0, with_root());
     cluster.ask(0, SetDisabled { name: "root".into(), disabled: true }).expect("root was imported");
-    assert_eq!(Review::of(&cluster.nodes[0].view).administrators, [USER]);
+    assert_eq!(RecoveryReview::of(&cluster.nodes[0].view).administrators, [USER]);
 }

@@ -9,8 +9,8 @@ use crate::common::cluster::{Cluster, Disk};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-fn signer(cluster: &Cluster, place: usize) -> String {
-    cluster.nodes[place].view.signer.as_ref().map(|signer| signer.kid.to_string()).expect("it signs")
+fn signer(cluster: &Cluster, index: usize) -> String {
+    cluster.nodes[index].view.signer.as_ref().map(|signer| signer.kid.to_string()).expect("it signs")
 }
 
 /// A node rotates its key, and time passes. Returns its first key, and its disk from before the rotation.
@@ -71,7 +71,7 @@ fn a_lost_disk_and_a_crash_forget_no_key() {
     cluster.silent.extend([(1, 0), (2, 0)]);
     cluster.boot(0).expect("an empty disk boots");
     for other in [1, 2] {
-        let seed = cluster.seed_of(other);
+        let seed = cluster.peer_info(other);
         cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
     }
     cluster.run_ms(2_000);
@@ -88,28 +88,28 @@ fn a_lost_disk_and_a_crash_forget_no_key() {
 }
 
 /// The first node loses its disk and reboots. Its peers receive its frames, but it receives none of theirs.
-fn reborn_deaf(cluster: &mut Cluster) {
+fn reboot_empty_without_inbound(cluster: &mut Cluster) {
     cluster.silent.extend((1..cluster.nodes.len()).map(|other| (other, 0)));
     cluster.kill(0);
     cluster.nodes[0].disk.clear();
     cluster.boot(0).expect("an empty disk boots");
     for other in 1..cluster.nodes.len() {
-        let seed = cluster.seed_of(other);
+        let seed = cluster.peer_info(other);
         cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
     }
     cluster.run_ms(6_000);
 }
 
-fn retires(cluster: &Cluster, place: usize, kid: &str) -> bool {
-    let key = cluster.nodes[place].view.token_keys.get(kid);
+fn retires(cluster: &Cluster, index: usize, kid: &str) -> bool {
+    let key = cluster.nodes[index].view.token_keys.get(kid);
     key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(_)))
 }
 
 #[test]
-fn a_key_of_a_former_life_survives_the_disks_of_peers_and_reaches_those_who_join() {
+fn former_incarnations_key_survives_peer_disk_loss_and_reaches_new_nodes() {
     let mut cluster = Cluster::of(3);
     let first = signer(&cluster, 0);
-    reborn_deaf(&mut cluster);
+    reboot_empty_without_inbound(&mut cluster);
     assert!(retires(&cluster, 1, &first) && retires(&cluster, 2, &first), "its peers count it themselves");
     // One peer restarts, the other loses its disk, a fourth joins.
     cluster.kill(1);
@@ -121,13 +121,13 @@ fn a_key_of_a_former_life_survives_the_disks_of_peers_and_reaches_those_who_join
     cluster.boot(2).expect("an empty disk boots");
     cluster.add("n4");
     cluster.silent.insert((3, 0));
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(20_000);
-    assert!((1..4).all(|place| retires(&cluster, place, &first)), "they heard of it from the second");
+    assert!((1..4).all(|index| retires(&cluster, index, &first)), "they heard of it from the second");
     // The owner finally learns of its first key, and lists it in its own record.
     cluster.silent.clear();
     cluster.run_ms(60_000);
-    assert!((0..4).all(|place| retires(&cluster, place, &first)));
+    assert!((0..4).all(|index| retires(&cluster, index, &first)));
     let own = cluster.nodes[0].view.nodes.get(&cluster.nodes[0].keys.node()).expect("it has a record");
     assert!(own.token_key(&first).is_some(), "it answers for it itself");
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nobody else has to any more");
@@ -139,7 +139,7 @@ fn a_key_of_a_former_life_survives_the_disks_of_peers_and_reaches_those_who_join
 }
 
 #[test]
-fn keys_of_more_than_one_former_life_are_kept() {
+fn keys_of_several_former_incarnations_are_kept() {
     let mut cluster = Cluster::of(3);
     let first = signer(&cluster, 0);
     // Two peers learn of the second incarnation, which cannot learn of the first. So it signs with a key they have.
@@ -149,41 +149,41 @@ fn keys_of_more_than_one_former_life_are_kept() {
     cluster.boot(0).expect("an empty disk boots");
     let upcoming = cluster.nodes[0].view.nodes.values().next().expect("its own").token_keys[0].kid.to_string();
     for other in 1..3 {
-        let seed = cluster.seed_of(other);
+        let seed = cluster.peer_info(other);
         cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
     }
     cluster.silent.extend([(2, 0)]);
     cluster.run_ms(6_000);
-    reborn_deaf(&mut cluster);
-    for place in 1..3 {
-        assert!(retires(&cluster, place, &first), "the first at {place}");
-        assert!(retires(&cluster, place, &upcoming), "the second at {place}, which may have become active since");
+    reboot_empty_without_inbound(&mut cluster);
+    for index in 1..3 {
+        assert!(retires(&cluster, index, &first), "the first at {index}");
+        assert!(retires(&cluster, index, &upcoming), "the second at {index}, which may have become active since");
     }
     cluster.silent.clear();
     cluster.run_ms(60_000);
-    assert!((0..3).all(|place| retires(&cluster, place, &first) && retires(&cluster, place, &upcoming)));
+    assert!((0..3).all(|index| retires(&cluster, index, &first) && retires(&cluster, index, &upcoming)));
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()));
 }
 
 #[test]
-fn the_lives_that_are_kept_have_a_bound() {
+fn retained_former_incarnations_are_limited() {
     let mut cluster = Cluster::of(2);
     for _ in 0..MAX_FORMER_INCARNATIONS + 4 {
-        reborn_deaf(&mut cluster);
+        reboot_empty_without_inbound(&mut cluster);
     }
     let kept = cluster.nodes[1].view.former.len();
     assert!(kept == MAX_FORMER_INCARNATIONS, "{kept}");
     cluster.silent.clear();
     cluster.run_ms(60_000);
-    let former = |place: usize| cluster.nodes[place].view.former.keys().copied().collect::<Vec<_>>();
+    let former = |index: usize| cluster.nodes[index].view.former.keys().copied().collect::<Vec<_>>();
     assert_eq!(former(0), former(1), "what the owner has no room for, both keep");
-    let known = |place: usize| cluster.nodes[place].view.token_keys.keys().cloned().collect::<Vec<_>>();
+    let known = |index: usize| cluster.nodes[index].view.token_keys.keys().cloned().collect::<Vec<_>>();
     assert_eq!(known(0), known(1));
     assert!(cluster.nodes[0].view.readiness.is_ready());
 }
 
 #[test]
-fn a_recovered_key_waits_for_a_peer_that_may_know_better() {
+fn recovered_key_waits_for_peer_confirmation() {
     let mut cluster = Cluster::of(3);
     let first = signer(&cluster, 0);
     let all = [(1, 0), (2, 0), (0, 1), (0, 2)];
@@ -217,18 +217,18 @@ fn a_key_that_a_restored_node_signed_with_alone_is_honoured() {
     cluster.silent.clear();
     cluster.run_ms(60_000);
     assert_ne!(signer(&cluster, 0), first);
-    assert!((0..3).all(|place| retires(&cluster, place, &first)), "what it signed meanwhile is good everywhere");
+    assert!((0..3).all(|index| retires(&cluster, index, &first)), "what it signed meanwhile is good everywhere");
 }
 
 #[test]
-fn a_first_key_waits_until_somebody_else_knows_it() {
-    let mut cluster = Cluster::strangers(2);
+fn first_key_waits_for_a_peers_acknowledgement() {
+    let mut cluster = Cluster::unpinned(2);
     cluster.kill(0);
     cluster.nodes[0].disk.clear();
     cluster.kill(1);
     cluster.nodes[0].disk_blocked = true;
     cluster.boot(0).expect("an empty disk boots");
-    let seed = cluster.seed_of(1);
+    let seed = cluster.peer_info(1);
     cluster.begin(0, PinPeer(seed), None);
     cluster.unblock(0);
     cluster.run_ms(30_000);
@@ -258,8 +258,8 @@ fn a_record_is_renewed_long_before_its_lease_is_over() {
 }
 
 /// Whether this key signs at its node, or may still sign later.
-fn stands(cluster: &Cluster, place: usize, kid: &str) -> bool {
-    let node = &cluster.nodes[place];
+fn is_unretired(cluster: &Cluster, index: usize, kid: &str) -> bool {
+    let node = &cluster.nodes[index];
     let own = node.view.nodes.get(&node.keys.node()).expect("it has a record");
     own.token_key(kid).is_some_and(|key| !matches!(key.stage, KeyStage::Retiring(_)))
 }
@@ -279,40 +279,40 @@ fn retired_between_two_backups() -> (Cluster, String) {
     cluster.nodes[0].disk = early;
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(20_000);
-    assert!((0..3).all(|place| retires(&cluster, place, &second)), "its private half is lost");
+    assert!((0..3).all(|index| retires(&cluster, index, &second)), "its private half is lost");
     cluster.kill(0);
     cluster.nodes[0].disk = late;
     (cluster, second)
 }
 
 #[test]
-fn a_later_backup_revives_no_key_that_a_life_between_retired() {
+fn later_backup_revives_no_key_retired_by_an_intermediate_incarnation() {
     let (mut cluster, second) = retired_between_two_backups();
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(120_000);
-    assert!(!stands(&cluster, 0, &second) && signer(&cluster, 0) != second);
-    assert!((0..3).all(|place| retires(&cluster, place, &second)), "what it signed is good");
+    assert!(!is_unretired(&cluster, 0, &second) && signer(&cluster, 0) != second);
+    assert!((0..3).all(|index| retires(&cluster, index, &second)), "what it signed is good");
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nothing is left to tell");
 }
 
 #[test]
-fn a_crash_before_it_hears_of_the_life_between_changes_nothing() {
+fn crash_before_learning_of_an_intermediate_incarnation_revives_no_key() {
     let (mut cluster, second) = retired_between_two_backups();
     let deaf = [(1, 0), (2, 0)];
     cluster.silent.extend(deaf);
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(6_000);
-    assert!((1..3).all(|place| !retires(&cluster, place, &second)), "its peers took its record");
+    assert!((1..3).all(|index| !retires(&cluster, index, &second)), "its peers took its record");
     cluster.kill(0);
     cluster.silent.clear();
     cluster.boot(0).expect("its disk boots");
     cluster.run_ms(120_000);
-    assert!(!stands(&cluster, 0, &second) && signer(&cluster, 0) != second);
+    assert!(!is_unretired(&cluster, 0, &second) && signer(&cluster, 0) != second);
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nothing is left to tell");
 }
 
 #[test]
-fn who_was_away_for_days_revives_no_forgotten_key() {
+fn node_offline_for_days_revives_no_forgotten_key() {
     let (mut cluster, first, backup) = rotated(DAY_MS + 3_600_000);
     let second = signer(&cluster, 0);
     cluster.kill(0);
@@ -321,7 +321,7 @@ fn who_was_away_for_days_revives_no_forgotten_key() {
     cluster.nodes[0].disk = backup;
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(120_000);
-    assert!(!stands(&cluster, 0, &first), "it was forgotten");
+    assert!(!is_unretired(&cluster, 0, &first), "it was forgotten");
     let third = signer(&cluster, 0);
     assert!(third != first && third != second);
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nothing is left to tell");
@@ -329,10 +329,10 @@ fn who_was_away_for_days_revives_no_forgotten_key() {
 }
 
 #[test]
-fn a_key_that_is_younger_than_a_former_life_stands() {
+fn key_newer_than_a_former_incarnation_stays_usable() {
     let mut cluster = Cluster::of(3);
     let before = signer(&cluster, 0);
-    reborn_deaf(&mut cluster);
+    reboot_empty_without_inbound(&mut cluster);
     let own = cluster.nodes[0].view.nodes.get(&cluster.nodes[0].keys.node()).expect("it has a record");
     let minted = own.token_keys[0].kid.to_string();
     // The node loads the key from its disk, and only then learns of the incarnation that never had the key.
@@ -340,6 +340,6 @@ fn a_key_that_is_younger_than_a_former_life_stands() {
     cluster.boot(0).expect("its disk boots");
     cluster.silent.clear();
     cluster.run_ms(120_000);
-    assert!((0..3).all(|place| retires(&cluster, place, &before)));
+    assert!((0..3).all(|index| retires(&cluster, index, &before)));
     assert_eq!(signer(&cluster, 0), minted);
 }

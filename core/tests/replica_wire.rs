@@ -10,13 +10,13 @@ use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::crypto::{JwsPublicKey, Secret32, node_id};
 use symbolon_core::fault::Reject;
 use symbolon_core::state::{
-    CellId, Client, ClientAuthMethod, ClientSecret, Collection, Credential, EntryId, EntryKind, EntryValue,
-    FormerSecret, Group, KeyStage, Member, Membership, Names, NodeRecord, Origin, Profile, PublishedKey, Scope, Sub,
-    Value, WrappingKeyId, WrappingKeyMeta, status,
+    CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, Credential, CutoffVector, EntryId,
+    EntryKind, EntryValue, FormerSecret, Group, KeyStage, Membership, NodeRecord, Profile, PublishedKey, Scope, Sub,
+    UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, status,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
-use symbolon_core::wire::message::{self, Arrival, Body, FrameRefusal, Message, Part};
+use symbolon_core::wire::message::{self, Body, DeltaPart, FrameRefusal, Message, WireEntry};
 use symbolon_core::wire::record;
 use symbolon_core::wire::row::{self, Meta};
 
@@ -40,7 +40,7 @@ fn client() -> Client {
     }
 }
 
-fn value<T: Member>(value: &T) -> (Collection, Value) {
+fn value<T: CollectionValue>(value: &T) -> (Collection, Value) {
     (T::COLLECTION, Value::of(value).expect("within its bounds"))
 }
 
@@ -60,7 +60,7 @@ fn values() -> Vec<(Collection, Value)> {
         value(&Credential { password: "hash".into(), changed: Wall(9), sub: None, by_link: None }),
         value(&Membership::default()),
         value(&Group { description: Some("All".into()), ..Group::default() }),
-        value(&Origin { policy_defaults: None }),
+        value(&UsersFileMarker { policy_defaults: None }),
     ]
 }
 
@@ -105,12 +105,17 @@ fn signed_record() -> NodeRecord {
     record::sign(unsigned, &*key, &CLUSTER)
 }
 
-fn session() -> Arrival {
-    Arrival { kind: EntryKind::SESSION, id: [1; 16], expiry: Wall(9), value: EntryValue::default() }
+fn session() -> WireEntry {
+    WireEntry { kind: EntryKind::SESSION, id: [1; 16], expiry: Wall(9), value: EntryValue::default() }
 }
 
-fn cutoff() -> Arrival {
-    Arrival { kind: EntryKind::CUTOFF, id: [2; 16], expiry: Wall(10), value: Names::one(replica(1), 3).write() }
+fn cutoff() -> WireEntry {
+    WireEntry {
+        kind: EntryKind::CUTOFF,
+        id: [2; 16],
+        expiry: Wall(10),
+        value: CutoffVector::one(replica(1), 3).write(),
+    }
 }
 
 fn full_message() -> Message {
@@ -124,7 +129,7 @@ fn full_message() -> Message {
         changes: vec![(replica(1), 5), (replica(2), 6)],
         digest: Digest([1; 16]),
         buckets: vec![Digest([2; 16]); 2],
-        part: Some(Part {
+        part: Some(DeltaPart {
             index: 0,
             last: true,
             full: true,
@@ -158,7 +163,7 @@ fn unhex(text: &str) -> Vec<u8> {
 
 /// Asserts that the bytes match a golden file, which is kept for ever. `UPDATE_GOLDEN=1` writes the file; use that only
 /// for a new version.
-fn is_golden(name: &str, bytes: &[u8]) {
+fn assert_golden(name: &str, bytes: &[u8]) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(&path, hex(bytes) + "\n").expect("the golden file is written");
@@ -168,9 +173,9 @@ fn is_golden(name: &str, bytes: &[u8]) {
 }
 
 #[test]
-fn messages_are_what_they_always_were() {
+fn messages_match_golden_files() {
     let bytes = message::encode(&Body::Message(Box::new(full_message())));
-    is_golden("message-v2.hex", &bytes);
+    assert_golden("message-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Message(Box::new(full_message()))));
     let refusal = FrameRefusal {
         reason: Reject::Superseded,
@@ -179,34 +184,34 @@ fn messages_are_what_they_always_were() {
         is_clock_unproven: false,
     };
     let bytes = message::encode(&Body::Refusal(refusal.clone()));
-    is_golden("refusal-v2.hex", &bytes);
+    assert_golden("refusal-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Refusal(refusal)));
     let mut later = message::encode_wrapping_question(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]);
     later[1] = message::VERSION + 1;
     assert_eq!(message::decode_wrapping_question(&later), Err(Reject::Version));
     assert_eq!(message::decode(&later), Err(Reject::Version));
-    is_golden(
+    assert_golden(
         "wrapping-question-v2.hex",
         &message::encode_wrapping_question(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]),
     );
-    is_golden("wrapping-answer-v2.hex", &message::encode_wrapping_answer(&[&Secret32::new([2; 32])]));
+    assert_golden("wrapping-answer-v2.hex", &message::encode_wrapping_answer(&[&Secret32::new([2; 32])]));
 }
 
 #[test]
-fn records_marks_and_values_are_what_they_always_were() {
+fn records_marks_and_values_match_golden_files() {
     let signed = signed_record();
-    is_golden("record-v1.hex", &[&signed.raw[..], &signed.signature].concat());
+    assert_golden("record-v1.hex", &[&signed.raw[..], &signed.signature].concat());
     assert_eq!(record::decode(&signed.raw, signed.signature), Ok(signed));
     let linked = NodeRecord { link: "n1:8445".into(), ..signed_record() };
     let linked =
         record::sign(linked, &*soft::crypto(Arc::new(SeededRandom::new([1; 32]))).generate_signing_key().1, &CLUSTER);
-    is_golden("record-link-v1.hex", &linked.raw);
+    assert_golden("record-link-v1.hex", &linked.raw);
     assert_eq!(record::decode(&linked.raw, linked.signature), Ok(linked));
     let key = soft::crypto(Arc::new(SeededRandom::new([1; 32]))).generate_signing_key().1;
-    is_golden("mark-v1.hex", &Mark::sign(&*key, &CLUSTER, replica(1), 5).signature);
+    assert_golden("mark-v1.hex", &Mark::sign(&*key, &CLUSTER, replica(1), 5).signature);
     for (collection, known) in values() {
         let version = if collection == Client::COLLECTION { 2 } else { 1 };
-        is_golden(&format!("value-{}-v{version}.hex", collection.0), known.raw());
+        assert_golden(&format!("value-{}-v{version}.hex", collection.0), known.raw());
     }
     assert_eq!(Value::from_bytes(values()[0].1.raw()).read::<Client>(), Some(&client()));
     let former = unhex(include_str!("golden/value-1-v1.hex"));
@@ -214,17 +219,17 @@ fn records_marks_and_values_are_what_they_always_were() {
 }
 
 #[test]
-fn rows_are_what_they_always_were() {
+fn rows_match_golden_files() {
     let key = CellId::of::<Client>("shop");
-    is_golden("row-cell-v2.hex", &[row::cell_key(&key), row::cell(&cell())].concat());
+    assert_golden("row-cell-v2.hex", &[row::cell_key(&key), row::cell(&cell())].concat());
     assert_eq!(row::read_cell_row(&row::cell(&cell())), Ok(cell()));
     let mark = row::mark(5, Some((6, [7; 64])));
-    is_golden("row-mark-v2.hex", &[row::mark_key(replica(1)), mark.clone()].concat());
+    assert_golden("row-mark-v2.hex", &[row::mark_key(replica(1)), mark.clone()].concat());
     assert_eq!(row::read_mark(&mark), Ok((5, Some((6, [7; 64])))));
-    is_golden("row-record-v2.hex", &row::record(&signed_record()));
+    assert_golden("row-record-v2.hex", &row::record(&signed_record()));
     let (key, value) =
         (row::entry_key(EntryId::new(EntryKind::CUTOFF, [2; 16])), row::entry(Wall(2), &cutoff().value));
-    is_golden("row-expiring-v2.hex", &[key.clone(), value.clone()].concat());
+    assert_golden("row-expiring-v2.hex", &[key.clone(), value.clone()].concat());
     assert_eq!(row::read_entry(&key, &value), Ok((EntryKind::CUTOFF, [2; 16], Wall(2), cutoff().value)));
     let meta = Meta {
         incarnation: Incarnation(1),
@@ -234,7 +239,7 @@ fn rows_are_what_they_always_were() {
         purge_mark: Wall(5),
         ..Meta::default()
     };
-    is_golden("row-meta-v2.hex", &row::meta(&meta));
+    assert_golden("row-meta-v2.hex", &row::meta(&meta));
     assert_eq!(row::read_meta(&row::meta(&meta)), Ok(meta.clone()));
     let meta = Meta {
         put_back: Some(Wall(6)),
@@ -248,7 +253,7 @@ fn rows_are_what_they_always_were() {
 }
 
 #[test]
-fn what_a_later_version_adds_is_skipped() {
+fn unknown_fields_are_skipped() {
     let Ok(Body::Refusal(_)) = message::decode(&message::encode(&Body::Refusal(FrameRefusal {
         reason: Reject::ClockDrift,
         answers: [0; 16],
@@ -325,7 +330,7 @@ fn decode_all(bytes: &[u8]) {
     let _ = row::version(bytes);
     let _ = row::read_cell_row(bytes);
     let _ = (Value::from_bytes(bytes).read::<Client>(), Value::from_bytes(bytes).read::<Profile>());
-    let _ = Names::from_bytes(bytes);
+    let _ = CutoffVector::from_bytes(bytes);
 }
 
 proptest! {
@@ -352,7 +357,7 @@ proptest! {
 }
 
 #[test]
-fn a_claimed_length_takes_no_memory() {
+fn declared_length_causes_no_allocation() {
     // Headers that announce four billion items, of which none follows. A decoder that trusted them would hang.
     for head in [
         &[0x84, message::VERSION, 0, 0x9a, 0xff, 0xff, 0xff, 0xff][..],

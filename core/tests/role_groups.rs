@@ -8,11 +8,11 @@ use symbolon_core::testkit::USER;
 
 use crate::common::cluster::Cluster;
 
-fn configure(cluster: &mut Cluster, place: usize, edit: impl FnOnce(&mut Config)) {
-    let mut config = Config::clone(&cluster.nodes[place].config);
+fn configure(cluster: &mut Cluster, index: usize, edit: impl FnOnce(&mut Config)) {
+    let mut config = Config::clone(&cluster.nodes[index].config);
     edit(&mut config);
-    cluster.nodes[place].config = config.into();
-    cluster.reboot(place);
+    cluster.nodes[index].config = config.into();
+    cluster.reboot(index);
     cluster.run_ms(20_000);
 }
 
@@ -20,9 +20,9 @@ fn helpers(cluster: &Cluster) -> Vec<&str> {
     cluster.nodes.iter().map(|node| node.view.helper_group()).collect()
 }
 
-fn set_helpers(cluster: &mut Cluster, place: usize, group: &str) -> bool {
-    cluster.ask(place, EditGroup { name: group.into(), fields: json!({}) }).expect("a valid group");
-    let answer = cluster.ask(place, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) });
+fn set_helpers(cluster: &mut Cluster, index: usize, group: &str) -> bool {
+    cluster.ask(index, EditGroup { name: group.into(), fields: json!({}) }).expect("a valid group");
+    let answer = cluster.ask(index, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) });
     cluster.run_ms(20_000);
     answer.is_ok()
 }
@@ -46,9 +46,9 @@ fn option_that_differs_from_the_agreed_groups_is_ignored_with_an_alarm() {
 #[test]
 fn members_that_never_agreed_keep_their_own_groups_until_options_or_a_command_align_them() {
     for by_command in [false, true] {
-        let mut cluster = Cluster::strangers(2);
+        let mut cluster = Cluster::unpinned(2);
         configure(&mut cluster, 1, |config| config.helper_group.clear());
-        cluster.seed_all();
+        cluster.pin_all();
         cluster.run_ms(20_000);
         assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec!["helpdesk", ""], vec!["role_groups"]));
         match by_command {
@@ -92,11 +92,11 @@ fn change_requires_an_administrator_and_current_builds() {
 
 #[test]
 fn new_node_copies_the_groups_and_keeps_them_without_its_peer() {
-    let mut cluster = Cluster::strangers(2);
+    let mut cluster = Cluster::unpinned(2);
     cluster.kill(1);
     cluster.lose_disk(1);
     configure(&mut cluster, 1, |config| (config.users, config.helper_group) = Default::default());
-    cluster.seed_all();
+    cluster.pin_all();
     cluster.run_ms(20_000);
     assert_eq!((helpers(&cluster), cluster.alarms(0), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![], vec![]));
     cluster.kill(0);

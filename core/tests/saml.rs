@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{
-    AcceptDatabase, AddUser, CreateGiven, DeleteClient, EditClient, EditUser, Given, new_client,
+    AcceptDatabase, AddUser, ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, EditUser, new_client,
 };
 use symbolon_core::apps::saml::CertificateStep::{Activate, Publish, Unpublish};
 use symbolon_core::apps::saml::*;
-use symbolon_core::ask::Refusal;
 use symbolon_core::config::{
     Config, MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_CERTIFICATES, MAX_SAML_REQUESTED_ATTRIBUTES, Without,
 };
 use symbolon_core::replica::Table;
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{Capability, SAML_EXPIRY_WARNING, SamlCertificate};
 use symbolon_core::testkit;
 
@@ -21,19 +21,21 @@ use crate::common::toy_jws::ToyJws;
 
 pub(crate) fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::of(nodes);
-    for place in 0..nodes {
-        cluster.kill(place);
-        cluster.nodes[place].crypto.jws = Arc::new(ToyJws::default());
-        cluster.boot(place).expect("an intact disk");
+    for index in 0..nodes {
+        cluster.kill(index);
+        cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
+        cluster.boot(index).expect("an intact disk");
     }
     cluster.run_ms(10_000);
     cluster
 }
 
-pub(crate) fn add(cluster: &mut Cluster, place: usize, id: &str) {
+pub(crate) fn add(cluster: &mut Cluster, index: usize, id: &str) {
     let profile = json!({ "client_name": id, "saml_entity_id": "urn:sp", "saml_acs_urls": ["https://sp.example/a"] });
-    let given = Given { id: Some(id.into()), ..Given::default() };
-    cluster.ask(place, CreateGiven(new_client(&profile).expect("a valid profile"), given)).expect("a new app");
+    let given = ClientOptions { id: Some(id.into()), ..ClientOptions::default() };
+    cluster
+        .ask(index, CreateClientWithOptions(new_client(&profile).expect("a valid profile"), given))
+        .expect("a new app");
 }
 
 fn step(step: CertificateStep, certificate: &str) -> SetAppCertificate {
@@ -41,8 +43,8 @@ fn step(step: CertificateStep, certificate: &str) -> SetAppCertificate {
 }
 
 /// The certificates of an app. Each of them must be stored.
-fn ids(cluster: &Cluster, place: usize, app: &str) -> Vec<String> {
-    let view = &cluster.nodes[place].view;
+fn ids(cluster: &Cluster, index: usize, app: &str) -> Vec<String> {
+    let view = &cluster.nodes[index].view;
     let ids: Vec<String> = view.app_certificates(app).expect("a SAML app").ids().map(Into::into).collect();
     assert!(ids.iter().all(|id| view.get::<SamlCertificate>(id).is_some()), "{ids:?}");
     ids
@@ -186,9 +188,9 @@ fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
     assert!(!values.any(|value| value.windows(key.len()).any(|bytes| bytes == key)));
     drop(values);
 
-    (0..2).for_each(|place| cluster.kill(place));
+    (0..2).for_each(|index| cluster.kill(index));
     let meta = testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
-    let restored = meta.put_back(cluster.now(0).wall).expect("a meta row");
+    let restored = meta.mark_restored(cluster.now(0).wall).expect("a meta row");
     testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
     cluster.boot(0).expect("an intact disk");
     cluster.run_ms(40_000);
@@ -206,10 +208,10 @@ fn claim_is_a_name_id_only_if_it_is_single_and_unique() {
     let mut cluster = cluster(2);
     add(&mut cluster, 0, "crm");
     cluster.ask(0, set_name_id("claim:id")).expect("a valid edit");
-    for (place, name) in ["eva", "max"].into_iter().enumerate() {
+    for (index, name) in ["eva", "max"].into_iter().enumerate() {
         let profile = json!({ "name": name, "claims": { "a": "e3", "id": "e1", "z": "e3" } });
         let user = AddUser { name: name.into(), profile, groups: Default::default(), password: None };
-        cluster.ask(place, user).expect("a new user");
+        cluster.ask(index, user).expect("a new user");
     }
     cluster.run_ms(10_000);
     assert_eq!(name_id(&cluster.nodes[1].view, "crm", "max"), Err(SharedValue("id".into())));

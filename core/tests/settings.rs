@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate, SetMembership};
-use symbolon_core::ask::{Refusal, at_once};
 use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream, Without};
-use symbolon_core::login::{LogInFromUpstream, LoggedIn, OpenSession, UpstreamFault, Vouched};
+use symbolon_core::login::{ExternalIdentity, IssuedSession, LogInFromUpstream, OpenSession, UpstreamFault};
+use symbolon_core::request::{Refusal, try_from_view};
 use symbolon_core::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
 use symbolon_core::testkit;
 
@@ -36,8 +36,8 @@ fn provider(values: Value) -> SectionSettings {
     provider
 }
 
-fn request(cluster: &Cluster, place: usize, section: SectionName, settings: SectionSettings) -> SaveSettings {
-    let based_on = cluster.nodes[place].view.section(&section).map(|current| current.settings.clone());
+fn request(cluster: &Cluster, index: usize, section: SectionName, settings: SectionSettings) -> SaveSettings {
+    let based_on = cluster.nodes[index].view.section(&section).map(|current| current.settings.clone());
     SaveSettings {
         updates: vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }],
         same_users: false,
@@ -45,14 +45,14 @@ fn request(cluster: &Cluster, place: usize, section: SectionName, settings: Sect
 }
 
 /// Saves the provider `work`, confirming any change of its issuer.
-fn save(cluster: &mut Cluster, place: usize, settings: SectionSettings) {
-    let request = SaveSettings { same_users: true, ..request(cluster, place, work(), settings) };
-    cluster.ask(place, request).expect("the provider is saved");
+fn save(cluster: &mut Cluster, index: usize, settings: SectionSettings) {
+    let request = SaveSettings { same_users: true, ..request(cluster, index, work(), settings) };
+    cluster.ask(index, request).expect("the provider is saved");
     cluster.run_ms(100);
 }
 
-fn remove(cluster: &mut Cluster, place: usize, section: SectionName) {
-    cluster.ask(place, RemoveSettings { section }).expect("the section exists");
+fn remove(cluster: &mut Cluster, index: usize, section: SectionName) {
+    cluster.ask(index, RemoveSettings { section }).expect("the section exists");
     cluster.run_ms(100);
 }
 
@@ -79,19 +79,19 @@ fn heal(cluster: &mut Cluster) {
     cluster.assert_converged();
 }
 
-fn offered(cluster: &Cluster, place: usize) -> Vec<Upstream> {
-    cluster.nodes[place].view.upstreams().cloned().collect()
+fn offered(cluster: &Cluster, index: usize) -> Vec<Upstream> {
+    cluster.nodes[index].view.upstreams().cloned().collect()
 }
 
-fn sign_in(cluster: &mut Cluster, place: usize, name: &str) -> Result<LoggedIn, UpstreamFault> {
+fn sign_in(cluster: &mut Cluster, index: usize, name: &str) -> Result<IssuedSession, UpstreamFault> {
     let Value::Object(claims) = json!({ "preferred_username": name }) else { panic!("an object") };
-    let who = Vouched { upstream: "work".into(), subject: name.into(), claims, authenticated: None };
-    cluster.ask(place, LogInFromUpstream(who)).map(|passed| passed.signed_in().expect("there is no second factor"))
+    let who = ExternalIdentity { upstream: "work".into(), subject: name.into(), claims, authenticated: None };
+    cluster.ask(index, LogInFromUpstream(who)).map(|passed| passed.signed_in().expect("there is no second factor"))
 }
 
-fn is_open(cluster: &Cluster, place: usize, signed_in: &LoggedIn) -> bool {
-    let (node, question) = (&cluster.nodes[place], OpenSession { cookie: signed_in.cookie.to_string().into() });
-    at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|opened| opened.is_ok())
+fn is_open(cluster: &Cluster, index: usize, signed_in: &IssuedSession) -> bool {
+    let (node, question) = (&cluster.nodes[index], OpenSession { cookie: signed_in.cookie.to_string().into() });
+    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|opened| opened.is_ok())
 }
 
 #[test]
@@ -100,11 +100,11 @@ fn provider_works_on_every_node_and_after_a_restart_and_is_encrypted_on_disk() {
     cluster.kill(1);
     cluster.boot(1).expect("the disk is intact");
     cluster.run_ms(5_000);
-    for place in 0..2 {
-        assert_eq!(*offered(&cluster, place)[0].client_secret, SECRET);
-        sign_in(&mut cluster, place, "bob").expect("the provider applies");
+    for index in 0..2 {
+        assert_eq!(*offered(&cluster, index)[0].client_secret, SECRET);
+        sign_in(&mut cluster, index, "bob").expect("the provider applies");
         let has_secret = |bytes: &[u8]| bytes.windows(SECRET.len()).any(|window| window == SECRET.as_bytes());
-        assert!(!testkit::rows(&cluster.nodes[place].disk).filter_map(|row| row.value).any(|it| has_secret(&it)));
+        assert!(!testkit::rows(&cluster.nodes[index].disk).filter_map(|row| row.value).any(|it| has_secret(&it)));
     }
     assert!(!format!("{:?}", cluster.nodes[0].view.settings).contains(SECRET));
 }
@@ -199,9 +199,9 @@ fn removal_beats_a_later_concurrent_edit_and_ends_sessions_on_both_sides() {
     let known = sign_in(&mut cluster, 1, "bob").expect("this node has not received the removal");
     assert!(is_open(&cluster, 1, &newcomer));
     heal(&mut cluster);
-    for place in 0..2 {
-        assert_eq!(offered(&cluster, place), []);
-        assert!([&before, &known, &newcomer].iter().all(|session| !is_open(&cluster, place, session)));
+    for index in 0..2 {
+        assert_eq!(offered(&cluster, index), []);
+        assert!([&before, &known, &newcomer].iter().all(|session| !is_open(&cluster, index, session)));
     }
 
     save(&mut cluster, 1, provider(json!({})));

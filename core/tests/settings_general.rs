@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Refusal};
 use symbolon_core::config::{Config, Without};
 use symbolon_core::login::*;
 use symbolon_core::replica::Fact;
+use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{
     BackupSchedule, Capability, EntryId, SectionName, SettingValue, TokenDenial, TokenGrant, TokenRole,
 };
@@ -20,9 +20,9 @@ use crate::common::cluster::Cluster;
 const DAY: Duration = Duration::from_secs(86_400);
 const PASSWORD: &str = "a long enough password";
 
-fn patch(cluster: &Cluster, place: usize, name: &str, values: Value) -> SaveSettings {
+fn patch(cluster: &Cluster, index: usize, name: &str, values: Value) -> SaveSettings {
     let section = SectionName::parse(name).expect("a section");
-    let based_on = cluster.nodes[place].view.section(&section).map(|it| it.settings.clone());
+    let based_on = cluster.nodes[index].view.section(&section).map(|it| it.settings.clone());
     let mut settings = based_on.clone().unwrap_or_default();
     for (key, value) in values.as_object().expect("an object") {
         settings
@@ -35,8 +35,8 @@ fn patch(cluster: &Cluster, place: usize, name: &str, values: Value) -> SaveSett
     }
 }
 
-fn set(cluster: &mut Cluster, place: usize, name: &str, values: Value) {
-    cluster.ask(place, patch(cluster, place, name, values)).expect("valid settings");
+fn set(cluster: &mut Cluster, index: usize, name: &str, values: Value) {
+    cluster.ask(index, patch(cluster, index, name, values)).expect("valid settings");
     cluster.run_ms(1_000);
 }
 
@@ -56,8 +56,8 @@ fn start() -> Cluster {
     cluster
 }
 
-fn sign_in(cluster: &mut Cluster, place: usize) -> Session {
-    let passed = cluster.ask(place, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
+fn sign_in(cluster: &mut Cluster, index: usize) -> Session {
+    let passed = cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
     passed.expect("her password").signed_in().expect("one factor").session
 }
 
@@ -105,7 +105,7 @@ fn sign_out_outlasts_a_session_from_a_longer_lifetime() {
     set(cluster, 0, "lifetimes", json!({ "session_minutes": 5, "stay_signed_in_days": 0 }));
     let short = sign_in(cluster, 1);
     assert_eq!([&long, &short].map(|it| it.expires.distance(it.began)), [DAY * 29, Duration::from_secs(300)]);
-    assert!(!cluster.nodes[1].view.lets_people_stay());
+    assert!(!cluster.nodes[1].view.allows_stay_signed_in());
     cluster.ask(0, EndSession { sid: long.sid, expires: None }).unwrap();
     assert!(cluster.nodes[0].view.entries.expiry(&EntryId::session(long.sid)) > Some(long.expires));
 }

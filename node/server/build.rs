@@ -22,7 +22,7 @@ fn embed(folder: &str, extension: &str) {
         .filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned()))
         .collect();
     names.sort();
-    // Without the path of this checkout: another one may share what was built.
+    // The generated code omits this checkout's path, because another checkout may share the build output.
     let line = |name: &String| {
         let path = format!("/{folder}/{name}.{extension}");
         format!("    ({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),\n")

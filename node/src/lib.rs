@@ -19,8 +19,12 @@ pub use symbolon_server::pki::{authority, certificate, dn, tls};
 #[doc(hidden)]
 pub use symbolon_server::runtime::{blocking_pool, clock, driver, handle, node, ports, systemd};
 #[doc(hidden)]
-pub use symbolon_server::setup::{branding, first_start, new_node, own_command};
+pub use symbolon_server::setup::{branding, deployment, first_start, new_node};
 #[doc(hidden)]
 pub use symbolon_server::storage::{backup, recording, store};
 #[doc(hidden)]
 pub use symbolon_server::{config, directory, http, i18n as texts, mail, recipes, telemetry};
+
+// Released names.
+#[doc(hidden)]
+pub use self::deployment as own_command;

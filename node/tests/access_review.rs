@@ -3,18 +3,19 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::solo::Solo;
-use crate::common::{World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, directory};
 
-async fn api(world: &World, method: &str, path: &str, body: Value) {
+async fn api(world: &TestNode, method: &str, path: &str, body: Value) {
     let answer = world.json(method, &format!("/api/admin/{path}"), Some(body)).await;
     assert!(answer.status < 300, "{method} {path}: {}", html(&answer));
 }
 
 /// The SAML app crm is restricted to the groups sales, of which bob is a member, and support.
-async fn world() -> World {
+async fn world() -> TestNode {
     let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     for path in ["groups/sales", "groups/support", "users/bob/groups/sales"] {
         api(&world, "PUT", path, json!({})).await;
@@ -27,7 +28,7 @@ async fn world() -> World {
     world
 }
 
-async fn browser<'a>(world: &'a World, user: &str) -> Browser<'a> {
+async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
@@ -112,13 +113,13 @@ async fn console_schedules_cancels_and_lists_what_ended() {
 
 #[test]
 fn cli_schedules_cancels_and_offboards() {
-    let node = Solo::start("");
-    node.tells(&["user", "add", "eva", "--no-password"], "");
-    let offboard = |flags: &[&str]| node.tells(&[&["user", "offboard", "eva"], flags].concat(), "");
+    let node = SingleNode::start("");
+    node.run_json(&["user", "add", "eva", "--no-password"], "");
+    let offboard = |flags: &[&str]| node.run_json(&[&["user", "offboard", "eva"], flags].concat(), "");
     offboard(&["--at", "14d"]);
     assert_eq!(offboard(&["--status"])["scheduled"]["by"], "operator");
     assert_eq!(offboard(&["--cancel"])["changed"], true);
-    assert!(node.refuses(&["user", "offboard", "eva", "--at", "2001-01-01"]).contains("next ten years"));
+    assert!(node.run_failing(&["user", "offboard", "eva", "--at", "2001-01-01"]).contains("next ten years"));
     offboard(&[]);
     assert_eq!(offboard(&["--status"])["completed"]["sessions"], 0);
 }

@@ -13,12 +13,12 @@ use symbolon_server::config::acme::{ChallengeKind, MAX_NAMES, is_public_name};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::pki::acme::AcmeSection;
 use symbolon_server::pki::tls::{self, ACME_TLS, AcmeCertificate};
-use symbolon_server::storage::backup::parts;
+use symbolon_server::storage::backup::node_files;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::common::{PATIENCE, World, at, directory, free_address, settings, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, at, directory, free_address, settings, symbolon};
 
 const NAME: &str = "id.example.org";
 const ENABLED: &str = "[cluster]\nissuer = \"https://ID.example.org:8443/auth\"\n[acme]\nenabled = true\n";
@@ -37,14 +37,18 @@ fn environment(directory: &str) -> Vec<(&'static str, &str)> {
     ]
 }
 
-async fn presented(world: &World, client: Arc<ClientConfig>, name: &'static str) -> Option<CertificateDer<'static>> {
+async fn presented(
+    world: &TestNode,
+    client: Arc<ClientConfig>,
+    name: &'static str,
+) -> Option<CertificateDer<'static>> {
     let stream = TcpStream::connect(world.node.address).await.expect("it listens");
     let stream =
         TlsConnector::from(client).connect(ServerName::try_from(name).expect("a name"), stream).await.ok()?;
     stream.get_ref().1.peer_certificates()?.first().cloned()
 }
 
-async fn wait_for_alarm(world: &World, name: &str) {
+async fn wait_for_alarm(world: &TestNode, name: &str) {
     let has_alarm = async || {
         let readiness = world.get("/readyz").await.json();
         readiness["alarms"].as_array().expect("a list").iter().any(|alarm| alarm["name"] == name)
@@ -54,7 +58,7 @@ async fn wait_for_alarm(world: &World, name: &str) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.expect("the alarm is raised");
+    tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect("the alarm is raised");
 }
 
 #[test]
@@ -101,12 +105,12 @@ async fn public_names_get_the_acme_certificate_unless_the_client_trusts_the_clus
     let path = settings(dir.path(), &environment).acme_certificate_file();
     std::fs::write(&path, made.signing_key.serialize_pem() + &made.cert.pem()).expect("our directory");
     let acme = AcmeCertificate::read(&path).expect("it is valid").expect("it exists").leaf().clone();
-    let world = World::of(dir, &environment).await;
+    let world = TestNode::start_in(dir, &environment).await;
     let mut reloader = world.node.reloader(world.settings.clone());
 
     let (ca, anybody) = (world.ca(), tls::for_peers(None).expect("a client"));
     let peer = tls::for_peers(Some(&ca)).expect("a client");
-    let command = tls::client_of(&world.settings.tls_cert, Some(&ca)).expect("a client");
+    let command = tls::pinned_client(&world.settings.tls_cert, Some(&ca)).expect("a client");
     for _ in 0..2 {
         for (client, name, is_acme) in [
             (&anybody, NAME, true),
@@ -140,7 +144,7 @@ async fn public_names_get_the_acme_certificate_unless_the_client_trusts_the_clus
     let page = String::from_utf8_lossy(&page.body);
     assert!(page.contains("BEGIN CERTIFICATE") && page.contains("ca-certificates.crt"), "{page}");
 
-    let files = parts(&world.settings.file, &world.settings);
+    let files = node_files(&world.settings.file, &world.settings);
     for private in [path, world.settings.acme_account_file()] {
         assert!(files.iter().any(|file| file.path == private && file.is_private), "{}", private.display());
     }
@@ -167,7 +171,7 @@ async fn retry_after_outlasts_a_reload_and_a_restart_while_the_cluster_certifica
     let environment = [environment(&url), vec![("SYMBOLON_ACME__CA", "tls/ca.pem")]].concat();
     let mut dir = dir;
     for _ in 0..2 {
-        let world = World::of(dir, &environment).await;
+        let world = TestNode::start_in(dir, &environment).await;
         wait_for_alarm(&world, "acme_failed").await;
         world.node.reloader(world.settings.clone()).reload(&world.settings).await.expect("a reload");
         assert!(presented(&world, tls::for_peers(None).expect("a client"), NAME).await.is_some());

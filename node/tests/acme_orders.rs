@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
-use symbolon_server::pki::authority::{self, Authority, P256};
+use symbolon_server::pki::authority::{self, CertificateAuthority, P256};
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
@@ -17,7 +17,7 @@ use tokio_rustls::TlsAcceptor;
 use x509_cert::der::Decode;
 use x509_cert::request::CertReq;
 
-use crate::common::{PATIENCE, World, at, directory, free_address, settings};
+use crate::common::{TEST_TIMEOUT, TestNode, at, directory, free_address, settings};
 
 const NAME: &str = "id.example.org";
 
@@ -57,7 +57,8 @@ impl State {
                 let key = P256(request.info.public_key.subject_public_key.raw_bytes().try_into().expect("P-256"));
                 let length = Duration::from_secs(if self.issues_due { 300 } else { 86_400 });
                 let validity = authority::from_now(SystemClock::default().now().wall, length);
-                let issued = Authority::generate().and_then(|ca| ca.issue(NAME, vec![NAME.into()], &key, validity));
+                let issued =
+                    CertificateAuthority::generate().and_then(|ca| ca.issue(NAME, vec![NAME.into()], &key, validity));
                 self.certificates.push(issued.expect("a certificate"));
                 self.order["status"] = "valid".into();
             }
@@ -122,7 +123,7 @@ impl MockCa {
         self.state.lock().expect("no panic")
     }
 
-    async fn node(&self, dir: TempDir, profile: &str) -> World {
+    async fn node(&self, dir: TempDir, profile: &str) -> TestNode {
         let (url, ca) = (format!("{}/directory", self.state().url), at(self.dir.path(), "node/tls/ca.pem"));
         let listen = free_address().to_string();
         let environment = [
@@ -134,17 +135,17 @@ impl MockCa {
             ("SYMBOLON_ACME__CA", &ca),
             ("SYMBOLON_ACME__PROFILE", profile),
         ];
-        World::of(dir, &environment).await
+        TestNode::start_in(dir, &environment).await
     }
 }
 
-async fn wait_for_metric(world: &World, line: &str) {
+async fn wait_for_metric(world: &TestNode, line: &str) {
     let waiting = async {
         while !String::from_utf8_lossy(&world.get("/metrics").await.body).contains(line) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.expect(line);
+    tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect(line);
 }
 
 const ISSUED: &str = "symbolon_acme_orders_total{outcome=\"ok\"} 1";

@@ -4,12 +4,12 @@
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::state::Kind;
+use symbolon_core::state::CollectionInfo;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{Answer, World, directory};
+use crate::common::{TestNode, TestResponse, directory};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef01234567";
 /// The password of alice and bob.
@@ -17,7 +17,7 @@ const PASSWORD: &str = "alice123";
 
 /// A node, and the session cookies of the administrator alice and the user bob.
 struct Api {
-    world: World,
+    world: TestNode,
     alice: String,
     bob: String,
 }
@@ -29,20 +29,21 @@ impl Api {
 
     async fn with_issuer(issuer: &str) -> Api {
         let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
-        let world = World::of(directory(), &options).await;
-        let cookie = |answer: Answer| answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+        let world = TestNode::start_in(directory(), &options).await;
+        let cookie =
+            |answer: TestResponse| answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
         let bob = cookie(world.login("bob", PASSWORD).await.expect(200));
         let alice = cookie(world.login("alice", PASSWORD).await.expect(200));
         Api { world, alice, bob }
     }
 
-    async fn send(&self, cookie: &str, method: &str, url: &str, body: String) -> Answer {
+    async fn send(&self, cookie: &str, method: &str, url: &str, body: String) -> TestResponse {
         let request = Request::builder().method(method).uri(url).header("cookie", cookie);
         let request = request.header("content-type", "application/json").body(Full::from(body));
         self.world.send(request.expect("a request")).await
     }
 
-    async fn call(&self, method: &str, path: &str, body: &Value) -> Answer {
+    async fn call(&self, method: &str, path: &str, body: &Value) -> TestResponse {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         self.send(&self.alice, method, &format!("/api/admin/{path}"), body).await
     }
@@ -76,7 +77,7 @@ impl Api {
         });
         let group = json!({ "description": "Crew", "claims": claims });
         let own = [("groups/crew", group), ("users/bob", user), ("clients/notes", client)];
-        let plain = Kind::plain().map(|(kind, plain)| (format!("{}/one", kind.name), (plain.sample)(1)));
+        let plain = CollectionInfo::plain().map(|(kind, plain)| (format!("{}/one", kind.name), (plain.sample)(1)));
         let all: Vec<_> = own.into_iter().map(|(path, body)| (path.to_owned(), body)).chain(plain).collect();
         for (path, body) in &all {
             assert_eq!(self.put(path, body).await["changed"], true, "{path}");
@@ -103,7 +104,7 @@ impl Api {
 }
 
 #[track_caller]
-fn assert_refused(answer: Answer, name: &str, context: &str) {
+fn assert_refused(answer: TestResponse, name: &str, context: &str) {
     assert_eq!(answer.status, 400, "{context}: {answer:?}");
     let message = answer.error(400, "invalid").json()["message"].to_string();
     assert!(message.contains(name), "{context}: {message} does not name {name}");
@@ -262,7 +263,7 @@ async fn changed_read_only_fields_are_refused_by_name() {
         ("clients/notes", "client_secret", json!(SECRET.to_uppercase())),
         ("clients/notes", "denied", json!([])),
     ];
-    let plain = Kind::plain().map(|(kind, _)| (format!("{}/one", kind.name), "id", json!("two")));
+    let plain = CollectionInfo::plain().map(|(kind, _)| (format!("{}/one", kind.name), "id", json!("two")));
     for (path, name, value) in
         fixed.into_iter().map(|(path, name, value)| (path.to_owned(), name, value)).chain(plain)
     {
@@ -303,11 +304,11 @@ async fn every_list_links_to_its_next_page_until_it_is_complete() {
         api.call("POST", "users", &user).await.expect(201);
         api.call("POST", "clients", &json!({ "client_id": name, "client_name": name })).await.expect(201);
         api.put(&format!("groups/{name}"), &json!({})).await;
-        for (kind, plain) in Kind::plain() {
+        for (kind, plain) in CollectionInfo::plain() {
             api.put(&format!("{}/{name}", kind.name), &(plain.sample)(1)).await;
         }
     }
-    let named = ["users", "groups", "clients"].into_iter().chain(Kind::plain().map(|(kind, _)| kind.name));
+    let named = ["users", "groups", "clients"].into_iter().chain(CollectionInfo::plain().map(|(kind, _)| kind.name));
     for (path, field) in named.map(|name| (name, name)).chain([("groups/staff/members", "members")]) {
         let all = api.follow(path, field).await;
         assert!(all.len() >= 3, "{path}");

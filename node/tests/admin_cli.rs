@@ -4,7 +4,7 @@ use std::process::Output;
 
 use serde_json::{Value, json};
 
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 use crate::common::trio::with_input;
 use crate::common::{at, symbolon};
 
@@ -101,8 +101,8 @@ fn offline_commands_print_json() {
 
 #[test]
 fn fields_are_applied_or_refused_by_name() {
-    let node = Solo::start("");
-    let run = |line: &str| node.tells(&words(line), "");
+    let node = SingleNode::start("");
+    let run = |line: &str| node.run_json(&words(line), "");
     run("client add Notes client_id=notes");
     for (line, name) in [
         ("user set bob nickname=a nickname=b", "nickname"),
@@ -118,29 +118,29 @@ fn fields_are_applied_or_refused_by_name() {
         ("app settings notes --as compose", "--as"),
         ("audit --since 1h --until 2h", "--until"),
     ] {
-        assert_usage_error(&node.runs(&words(line), ""), name);
+        assert_usage_error(&node.run(&words(line), ""), name);
     }
-    assert!(!node.runs(&words("app show plain"), "").status.success(), "a refused app is not registered");
+    assert!(!node.run(&words("app show plain"), "").status.success(), "a refused app is not registered");
     assert!(run("app set notes for-=staff")["for"].is_null(), "an app without a rule stays open");
-    let warning = node.runs(&words("app set notes for-=staff"), "").stderr;
+    let warning = node.run(&words("app set notes for-=staff"), "").stderr;
     assert!(String::from_utf8_lossy(&warning).contains("for-= has no effect"));
     run("user add Tom username=tom password=secret");
-    assert_eq!(node.tells(&words("user set tom --password"), "secret\n")["changed"], false);
+    assert_eq!(node.run_json(&words("user set tom --password"), "secret\n")["changed"], false);
 
     let invite = "user invite eva email=eva@example.org claims.floor=3 --group staff";
     assert!(run(invite)["link"].is_string() && run(invite)["link"].is_string());
     for (line, name) in
         [("user invite eva --email e@example.org", "email"), ("user invite eva --group admins", "groups")]
     {
-        assert!(node.refuses(&words(line)).contains(name), "{line}");
+        assert!(node.run_failing(&words(line)).contains(name), "{line}");
     }
     assert!(run("user revoke-sessions misspelled")["warning"].is_string());
 }
 
 #[test]
 fn repeated_commands_report_that_nothing_changed() {
-    let node = Solo::start("");
-    node.tells(&words("client add Notes client_id=notes"), "");
+    let node = SingleNode::start("");
+    node.run_json(&words("client add Notes client_id=notes"), "");
     let resources = [
         ("group", "crew", "description=Crew claims.quota=5"),
         ("user", "bob", "email=bob@example.org email_verified=yes address.locality=Wien claims.roles=a,b"),
@@ -161,7 +161,7 @@ fn repeated_commands_report_that_nothing_changed() {
     ];
     for line in updates.iter().map(String::as_str).chain(others) {
         for is_repeated in [false, true] {
-            let output = node.runs(&words(line), "");
+            let output = node.run(&words(line), "");
             assert!(output.status.success(), "{line}: {output:?}");
             assert_eq!(text(&output.stdout).starts_with("nothing changed"), is_repeated, "{line}: {output:?}");
         }
@@ -172,18 +172,18 @@ fn repeated_commands_report_that_nothing_changed() {
         !read_only.contains(&field) && field != "client_id_issued_at" && (noun, field) != ("group", "name")
     };
     for (noun, name, _) in resources {
-        let shown = node.tells(&[noun, "get", name], "");
+        let shown = node.run_json(&[noun, "get", name], "");
         let fields = shown.as_object().expect("an object").iter().filter(|(field, _)| is_field(noun, field));
         let fields: Vec<String> = fields.map(|(field, value)| format!("{field}={value}")).collect();
         let line: Vec<&str> = [noun, "set", name].into_iter().chain(fields.iter().map(String::as_str)).collect();
-        assert_eq!(node.tells(&line, "")["changed"], false, "{line:?}");
+        assert_eq!(node.run_json(&line, "")["changed"], false, "{line:?}");
     }
 }
 
 #[test]
 fn group_commands_list_and_change_several_members() {
-    let node = Solo::start("");
-    let run = |line: &str| node.tells(&words(line), "");
+    let node = SingleNode::start("");
+    let run = |line: &str| node.run_json(&words(line), "");
     let each = |list: Value, field: &str| -> Value {
         list.as_array().expect("a list").iter().map(|entry| entry[field].clone()).collect()
     };
@@ -192,14 +192,14 @@ fn group_commands_list_and_change_several_members() {
     assert_eq!(each(run("group add-member crew alice bob"), "changed"), json!([true, false]));
     assert_eq!(each(run("group members crew"), "username"), json!(["alice", "bob"]));
     assert_eq!(run("group get crew")["members"], json!(["alice", "bob"]));
-    assert!(text(&node.runs(&words("group get crew"), "").stdout).contains("alice, bob"));
-    assert!(node.refuses(&words("group members absent")).contains("absent"));
+    assert!(text(&node.run(&words("group get crew"), "").stdout).contains("alice, bob"));
+    assert!(node.run_failing(&words("group members absent")).contains("absent"));
 
-    let partly = node.runs(&words("--json group remove-member crew misspelled bob"), "");
+    let partly = node.run(&words("--json group remove-member crew misspelled bob"), "");
     assert!(partly.status.code() == Some(1) && text(&partly.stderr).contains("misspelled"), "{partly:?}");
     assert_eq!(each(json_of(&partly), "username"), json!(["bob"]));
     assert_eq!(run("group get crew")["members"], json!(["alice"]));
-    let log = text(&node.runs(&words("audit --subject crew"), "").stdout);
+    let log = text(&node.run(&words("audit --subject crew"), "").stdout);
     assert!(log.contains("bob") && !log.contains(" into ") && !log.contains(" out of "), "{log}");
 
     run("client add Notes client_id=notes for=crew");
@@ -212,9 +212,9 @@ fn group_commands_list_and_change_several_members() {
 
 #[test]
 fn audit_selects_a_time_range_and_reports_a_cut() {
-    let node = Solo::start("");
+    let node = SingleNode::start("");
     for name in ["paged-1", "paged-2", "paged-3"] {
-        node.tells(&["scope", "add", name], "");
+        node.run_json(&["scope", "add", name], "");
     }
     for (flags, entries, is_cut) in [
         ("--limit 2", 2, true),
@@ -226,7 +226,7 @@ fn audit_selects_a_time_range_and_reports_a_cut() {
         ("--since 2001-01-01 --until 2001-01-01", 0, false),
         ("--until 1h", 0, false),
     ] {
-        let output = node.runs(&words(&format!("--json audit --subject paged {flags}")), "");
+        let output = node.run(&words(&format!("--json audit --subject paged {flags}")), "");
         assert_eq!(json_of(&output).as_array().map(Vec::len), Some(entries), "{flags}");
         assert_eq!(text(&output.stderr).contains("--limit"), is_cut, "{flags}: {output:?}");
     }

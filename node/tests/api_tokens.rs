@@ -7,24 +7,24 @@ use hyper::Request;
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{Answer, World, at, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, TestResponse, at, directory};
 
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn create(world: &World, body: Value) -> String {
+async fn create(world: &TestNode, body: Value) -> String {
     let created = world.json("POST", "/api/admin/tokens", Some(body)).await.expect(201);
     assert_eq!(created.header("cache-control"), "no-store");
     created.json()["token"].as_str().expect("a token").to_owned()
 }
 
 /// Sends a request with a token, and without a cookie.
-async fn call(world: &World, token: &str, method: &str, path: &str, body: &Value) -> Answer {
+async fn call(world: &TestNode, token: &str, method: &str, path: &str, body: &Value) -> TestResponse {
     let request = Request::builder().method(method).uri(path).header("authorization", format!("Bearer {token}"));
     let body = if body.is_null() { Full::default() } else { Full::from(body.to_string()) };
     world.send(request.header("content-type", "application/json").body(body).expect("a request")).await
@@ -121,10 +121,10 @@ async fn console_creates_transfers_and_revokes_a_token() {
 
 #[test]
 fn commands_work_with_a_token_and_without_a_configuration() {
-    let solo = Solo::start("");
-    assert_eq!(solo.runs(&["token", "create", "ci", "--role", "admin"], "").status.code(), Some(2));
+    let solo = SingleNode::start("");
+    assert_eq!(solo.run(&["token", "create", "ci", "--role", "admin"], "").status.code(), Some(2));
     let created =
-        solo.runs(&["token", "create", "ci", "--role", "admin", "--owner", "alice", "--expires-in", "1h"], "");
+        solo.run(&["token", "create", "ci", "--role", "admin", "--owner", "alice", "--expires-in", "1h"], "");
     let token = String::from_utf8(created.stdout).expect("text");
     let settings = symbolon_server::config::read(solo.config().as_ref(), Vec::new()).expect("a valid configuration");
     let (url, elsewhere) = (format!("https://{}", settings.listen), tempfile::tempdir().expect("a directory"));
@@ -151,10 +151,10 @@ fn commands_work_with_a_token_and_without_a_configuration() {
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {output:?}");
         assert!(!String::from_utf8_lossy(&output.stderr).contains(token.trim()));
     }
-    solo.tells(&["group", "add-member", "admins", "bob"], "");
-    solo.tells(&["token", "transfer", "ci", "bob"], "");
-    solo.tells(&["token", "revoke", "ci"], "");
-    let listed = solo.tells(&["token", "list"], "");
+    solo.run_json(&["group", "add-member", "admins", "bob"], "");
+    solo.run_json(&["token", "transfer", "ci", "bob"], "");
+    solo.run_json(&["token", "revoke", "ci"], "");
+    let listed = solo.run_json(&["token", "list"], "");
     assert_eq!((&listed[0]["owner"], &listed[0]["status"]), (&json!("bob"), &json!("revoked")));
     assert_eq!(run(&token, &["--url", &url, "user", "list"]).status.code(), Some(1));
 }

@@ -1,5 +1,5 @@
-//! Access to apps: administrators set it by commands, people see refusals in the browser, and an app gets nothing about
-//! people without access.
+//! App access rules: administrators set them with commands, users see denials in the browser, and an app receives no
+//! information about users without access.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -10,66 +10,66 @@ use symbolon_core::oauth::challenge;
 use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::solo::Solo;
-use crate::common::{PATIENCE, World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TEST_TIMEOUT, TestNode, directory};
 use crate::software_key::SoftwareKey;
 
 const APP: &str = "https://notes.example/back";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 #[test]
-fn commands_say_who_may_use_an_app_and_why_somebody_may_not() {
-    let node = Solo::start("");
+fn commands_list_allowed_users_and_explain_denials() {
+    let node = SingleNode::start("");
     for name in ["crew", "family"] {
-        node.tells(&["group", "add", name], "");
+        node.run_json(&["group", "add", name], "");
     }
-    node.tells(&["user", "add", "eva", "--no-password"], "");
-    node.tells(&["app", "add", "notes", APP, "for=crew"], "");
+    node.run_json(&["user", "add", "eva", "--no-password"], "");
+    node.run_json(&["app", "add", "notes", APP, "for=crew"], "");
     let why = |exit_code: i32| {
-        let output = node.runs(&["why", "eva", "notes"], "");
+        let output = node.run(&["why", "eva", "notes"], "");
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
         assert_eq!(output.status.code(), Some(exit_code), "{said}{}", String::from_utf8_lossy(&output.stderr));
         said
     };
     assert!(why(4).contains("notes is restricted to crew, and eva is not a member"));
-    node.tells(&["group", "join", "crew", "eva"], "");
+    node.run_json(&["group", "join", "crew", "eva"], "");
     assert!(why(0).starts_with("yes: eva may use notes after setting up a sign-in method"));
 
-    node.tells(&["app", "deny", "notes", "eva"], "");
+    node.run_json(&["app", "deny", "notes", "eva"], "");
     assert!(why(4).contains("eva was denied access to notes by operator"));
-    let shown = node.tells(&["app", "show", "notes"], "");
+    let shown = node.run_json(&["app", "show", "notes"], "");
     assert_eq!((&shown["for"], &shown["denied"]), (&json!(["crew"]), &json!(["eva"])));
-    node.tells(&["user", "disable", "eva"], "");
+    node.run_json(&["user", "disable", "eva"], "");
     assert!(why(4).contains("eva is disabled"));
-    node.tells(&["user", "enable", "eva"], "");
-    let allowed = node.runs(&["app", "allow", "notes", "eva"], "");
+    node.run_json(&["user", "enable", "eva"], "");
+    let allowed = node.run(&["app", "allow", "notes", "eva"], "");
     assert!(allowed.status.success());
     why(0);
 
-    let list = || String::from_utf8_lossy(&node.runs(&["app", "list"], "").stdout).into_owned();
+    let list = || String::from_utf8_lossy(&node.run(&["app", "list"], "").stdout).into_owned();
     for (typed, listed, exit_code) in [
         ("for=", "no users", 4),
         ("for+=family", "family", 4),
         ("for=*", "all users", 0),
         ("for=crew,family", "crew, family", 0),
     ] {
-        node.tells(&["app", "set", "notes", typed], "");
+        node.run_json(&["app", "set", "notes", typed], "");
         assert!(list().contains(listed), "{typed}: {}", list());
         why(exit_code);
     }
-    node.tells(&["app", "set", "notes", "second_factor=required"], "");
+    node.run_json(&["app", "set", "notes", "second_factor=required"], "");
     assert!(why(4).contains("eva has no second factor"));
-    let misspelt = node.runs(&["app", "set", "notes", "for=stuff"], "");
+    let misspelt = node.run(&["app", "set", "notes", "for=stuff"], "");
     assert!(String::from_utf8_lossy(&misspelt.stderr).contains("group stuff does not exist"));
-    let everyone = node.runs(&["app", "set", "notes", "for=everyone"], "");
+    let everyone = node.run(&["app", "set", "notes", "for=everyone"], "");
     assert!(String::from_utf8_lossy(&everyone.stderr).contains("for=*"));
-    let wrong = node.refuses(&["app", "set", "notes", "second_factor=perhaps"]);
+    let wrong = node.run_failing(&["app", "set", "notes", "second_factor=perhaps"]);
     assert!(wrong.contains("second_factor") && wrong.contains("required"), "{wrong}");
-    assert!(node.refuses(&["why", "eva", "nothing"]).contains("client \"nothing\" does not exist"));
+    assert!(node.run_failing(&["why", "eva", "nothing"]).contains("client \"nothing\" does not exist"));
 }
 
-/// The app `notes`, and the query with which it sends people here.
-async fn notes(world: &World, rule: Value) -> (String, String) {
+/// Registers the app `notes`, and builds the query of its authorization request.
+async fn notes(world: &TestNode, rule: Value) -> (String, String) {
     let mut profile = json!({ "client_name": "Notes", "client_id": "notes", "redirect_uris": [APP] });
     profile.as_object_mut().expect("an object").extend(rule.as_object().expect("an object").clone());
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
@@ -87,13 +87,13 @@ async fn notes(world: &World, rule: Value) -> (String, String) {
 }
 
 /// A world whose administrator is signed in, with the group `crew`.
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_PAGES__HELP", "Ada, room 7"),
     ];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
     world
@@ -115,7 +115,7 @@ fn after(page: &str, before: &str) -> String {
 }
 
 #[tokio::test]
-async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
+async fn denied_user_sees_a_contact_and_can_return_to_the_app() {
     let world = world().await;
     let (secret, query) = notes(&world, json!({ "for": ["crew"] })).await;
     let mut browser = Browser::new(&world);
@@ -138,7 +138,7 @@ async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, told).await.expect("the refusal has a line");
+    tokio::time::timeout(TEST_TIMEOUT, told).await.expect("the refusal has a line");
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
     let audit = html(&alice.get("/ui/audit?q=notes").await.expect(200));
@@ -175,7 +175,7 @@ fn code(secret: &[u8]) -> String {
 }
 
 #[tokio::test]
-async fn somebody_without_a_second_factor_sets_one_up_and_goes_on_to_the_app() {
+async fn user_without_second_factor_enrolls_and_continues_to_the_app() {
     let world = world().await;
     let (_, query) = notes(&world, json!({ "second_factor": "required" })).await;
     let mut browser = Browser::new(&world);
@@ -197,7 +197,7 @@ async fn somebody_without_a_second_factor_sets_one_up_and_goes_on_to_the_app() {
 }
 
 #[tokio::test]
-async fn somebody_with_a_passkey_makes_it_their_second_factor_and_goes_on_to_the_app() {
+async fn user_enables_passkey_as_second_factor_and_continues_to_the_app() {
     let world = world().await;
     let (_, query) = notes(&world, json!({ "second_factor": "required" })).await;
     let mut browser = Browser::new(&world);
@@ -222,7 +222,7 @@ async fn somebody_with_a_passkey_makes_it_their_second_factor_and_goes_on_to_the
 }
 
 #[tokio::test]
-async fn of_many_who_are_kept_out_the_page_shows_some_and_finds_each() {
+async fn list_of_denied_users_is_truncated_and_searchable() {
     let world = world().await;
     notes(&world, json!({})).await;
     for number in 10..62 {
@@ -242,7 +242,7 @@ async fn of_many_who_are_kept_out_the_page_shows_some_and_finds_each() {
 }
 
 #[tokio::test]
-async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown() {
+async fn concurrent_rules_from_two_nodes_are_both_shown() {
     let node = async |groups: Value| {
         let listen = crate::common::free_address().to_string();
         let options = [
@@ -250,7 +250,7 @@ async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown()
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ];
-        let world = World::of(directory(), &options).await;
+        let world = TestNode::start_in(directory(), &options).await;
         world.login("alice", "alice123").await.expect(200);
         notes(&world, json!({ "for": groups })).await;
         world
@@ -264,7 +264,7 @@ async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown()
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, has_both).await.expect("the nodes meet");
+    tokio::time::timeout(TEST_TIMEOUT, has_both).await.expect("the nodes meet");
     one.ready().await;
     let copied = one.json("PUT", "/api/admin/clients/notes", Some(shown().await.json())).await.expect(200).json();
     assert_eq!(copied["changed"], false, "a copy of the response keeps both rules");
@@ -280,12 +280,12 @@ async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown()
 }
 
 #[test]
-fn an_app_with_the_id_of_a_deleted_one_says_that_it_has_its_rule() {
-    let node = Solo::start("");
+fn app_reusing_a_deleted_id_reports_the_inherited_rule() {
+    let node = SingleNode::start("");
     for add in [["app", "add", "gitea", "https://git.example"], ["app", "add", "notes", APP]] {
-        node.tells(&[&add[..], &["for=admins"]].concat(), "");
-        node.tells(&["app", "delete", add[2]], "");
-        let again = node.runs(&add, "");
+        node.run_json(&[&add[..], &["for=admins"]].concat(), "");
+        node.run_json(&["app", "delete", add[2]], "");
+        let again = node.run(&add, "");
         let said = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
         assert!(
             said.contains("limited to admins, because this app inherited") && !said.contains("All users can"),

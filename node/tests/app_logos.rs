@@ -10,8 +10,8 @@ use symbolon_server::recipes::known;
 use symbolon_server::setup::branding::Logo;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{Answer, World, at, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, TestResponse, at, directory};
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n and more";
 const API: &str = "/api/admin/clients/wiki/logo";
@@ -24,7 +24,7 @@ fn parse(text: &str) -> Result<&'static str, String> {
     Logo::parse(text.as_bytes(), MAX_APP_LOGO_BYTES).map(|logo| logo.content_type)
 }
 
-async fn add_wiki(world: &World) {
+async fn add_wiki(world: &TestNode) {
     let app = json!({
         "client_id": "wiki",
         "client_name": "Wiki",
@@ -36,15 +36,16 @@ async fn add_wiki(world: &World) {
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
 }
 
-async fn world() -> World {
+async fn world() -> TestNode {
     let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     add_wiki(&world).await;
     world
 }
 
-async fn put(world: &World, path: &str, image: &[u8]) -> Answer {
+async fn put(world: &TestNode, path: &str, image: &[u8]) -> TestResponse {
     let login = world.login("alice", "alice123").await;
     let request = Request::put(path).header("cookie", login.header("set-cookie").split(';').next().expect("a pair"));
     world.send(request.body(Full::from(image.to_vec())).expect("a request")).await
@@ -171,12 +172,12 @@ async fn console_uploads_a_logo_that_pages_show() {
 
 #[test]
 fn command_uploads_and_removes_a_logo() {
-    let node = Solo::start("");
-    node.tells(&["client", "add", "Wiki", "client_id=wiki"], "");
+    let node = SingleNode::start("");
+    node.run_json(&["client", "add", "Wiki", "client_id=wiki"], "");
     let file = at(node.dir.path(), "logo");
     std::fs::write(&file, PNG).expect("our file");
     for (argument, is_changed) in [(&*file, true), (&*file, false), ("--remove", true), ("--remove", false)] {
-        assert_eq!(node.tells(&["app", "logo", "wiki", argument], "")["changed"], is_changed, "{argument}");
+        assert_eq!(node.run_json(&["app", "logo", "wiki", argument], "")["changed"], is_changed, "{argument}");
     }
-    assert!(node.refuses(&["app", "logo", "wiki", &node.config()]).contains("symbolon.toml"));
+    assert!(node.run_failing(&["app", "logo", "wiki", &node.config()]).contains("symbolon.toml"));
 }

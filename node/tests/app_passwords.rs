@@ -5,47 +5,47 @@ use hyper::Request;
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, directory};
 
 const CREATE: &str = "/ui/account/app-passwords";
 
 /// A node with the administrator alice, the help desk member bob, and the user eva.
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
     ];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let eva = json!({ "username": "eva", "password": "alice123" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     world
 }
 
-async fn add_app(world: &World) {
+async fn add_app(world: &TestNode) {
     let app = json!({ "client_id": "mail", "client_name": "Mail", "ldap": true });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
 }
 
-async fn signed_in<'a>(world: &'a World, user: &str) -> Browser<'a> {
+async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await;
     browser
 }
 
-fn shown(page: &str, id: &str) -> String {
+fn element_text(page: &str, id: &str) -> String {
     let rest = page.split(&format!("id=\"{id}\">")).nth(1).expect("the element exists");
     rest.split('<').next().unwrap_or_default().to_owned()
 }
 
 async fn create(browser: &mut Browser<'_>, name: &str) -> String {
     let page = browser.post(CREATE, &[("app", "mail"), ("name", name), ("days", "")]).await.expect(200);
-    shown(&html(&page), "app-password")
+    element_text(&html(&page), "app-password")
 }
 
-async fn listed(world: &World, user: &str) -> Vec<Value> {
+async fn listed(world: &TestNode, user: &str) -> Vec<Value> {
     let list = world.json("GET", &format!("/api/admin/users/{user}/app-passwords"), None).await.expect(200).json();
     list["app_passwords"].as_array().expect("a list").clone()
 }
@@ -63,7 +63,8 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     world.json("PUT", "/api/admin/users/eva/name", Some(json!({ "name": "evelyn" }))).await;
     let page = eva.post(CREATE, &[("app", "mail"), ("name", "<b>phone"), ("days", "30")]).await.expect(200);
     assert_eq!(page.header("cache-control"), "no-store");
-    let (username, password) = (shown(&html(&page), "app-username"), shown(&html(&page), "app-password"));
+    let (username, password) =
+        (element_text(&html(&page), "app-username"), element_text(&html(&page), "app-password"));
     assert_eq!(username, "eva", "the app knows her by the original name");
     assert!(symbolon_core::login::is_app_password(&password));
 
@@ -120,8 +121,8 @@ async fn help_desk_revokes_only_the_passwords_of_users_without_a_role() {
 
 #[test]
 fn commands_list_and_revoke() {
-    let solo = Solo::start("");
-    assert_eq!(solo.tells(&["user", "app-passwords", "list", "bob"], ""), json!([]));
+    let solo = SingleNode::start("");
+    assert_eq!(solo.run_json(&["user", "app-passwords", "list", "bob"], ""), json!([]));
     let cases: [(&[&str], i32); 6] = [
         (&["list", "bob"], 0),
         (&["list", "absent"], 1),
@@ -131,7 +132,7 @@ fn commands_list_and_revoke() {
         (&["revoke", "bob", "symb-aaaa-aaaa-aaaa-aaaa-aaaa"], 2),
     ];
     for (arguments, code) in cases {
-        let output = solo.runs(&[&["user", "app-passwords"], arguments].concat(), "");
+        let output = solo.run(&[&["user", "app-passwords"], arguments].concat(), "");
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {output:?}");
     }
 }

@@ -7,8 +7,8 @@ use symbolon_core::state::AppProtocol;
 use symbolon_server::recipes::{known, protocols};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{World, at, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, at, directory};
 
 fn metadata(acs_url: &str) -> String {
     format!(
@@ -38,8 +38,8 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn commands_add_show_and_delete_each_kind_of_app() {
-    let node = Solo::with_usable_issuer();
-    let run = |line: &str| node.tells(&words(line), "");
+    let node = SingleNode::with_usable_issuer();
+    let run = |line: &str| node.run_json(&words(line), "");
     let file = at(node.dir.path(), "sp.xml");
     std::fs::write(&file, metadata("https://crm.example/mellon/postResponse")).expect("our directory");
     for (id, arguments, protocol, has_secret) in [
@@ -57,13 +57,15 @@ fn commands_add_show_and_delete_each_kind_of_app() {
             assert_eq!((&settings["format"], settings["settings"][0].is_object()), (format, true), "{id}");
             assert_eq!(settings["client_secret"], json!(has_secret.then_some("THE_SECRET")), "{id}");
         }
-        assert!(node.refuses(&["app", "set", id, "redirect_uris=https://a.example/back"]).contains("redirect_uris"));
-        let why = |user: &str| node.runs(&["why", user, id], "").status.code();
+        assert!(
+            node.run_failing(&["app", "set", id, "redirect_uris=https://a.example/back"]).contains("redirect_uris")
+        );
+        let why = |user: &str| node.run(&["why", user, id], "").status.code();
         assert_eq!((why("bob"), why("alice")), (Some(0), Some(4)), "{id}");
     }
     let origins = run("app show wiki")["origins"].clone();
     assert!(origins.as_array().expect("a list").contains(&json!("https://*.home.example")), "{origins}");
-    let listed = String::from_utf8_lossy(&node.runs(&["app", "list"], "").stdout).into_owned();
+    let listed = String::from_utf8_lossy(&node.run(&["app", "list"], "").stdout).into_owned();
     assert!(listed.lines().any(|line| line.starts_with("wiki") && line.contains("forward_auth")), "{listed}");
 
     for (id, field, item) in [
@@ -81,14 +83,14 @@ fn commands_add_show_and_delete_each_kind_of_app() {
         run(&format!("app set crm saml_metadata={url}"))["saml_acs_urls"],
         json!(["https://crm.example/acs2"])
     );
-    assert!(!node.refuses(&words("app add mail ldap=true")).contains("recipe="), "it has no recipe");
+    assert!(!node.run_failing(&words("app add mail ldap=true")).contains("recipe="), "it has no recipe");
     run("app delete mail");
     assert_eq!(run("client add Mail client_id=mail ldap=true")["protocol"], "ldap");
 }
 
 #[test]
 fn app_add_refuses_unusable_input_and_selects_recipes() {
-    let node = Solo::with_usable_issuer();
+    let node = SingleNode::with_usable_issuer();
     let large = at(node.dir.path(), "large.xml");
     std::fs::write(&large, " ".repeat((1 << 20) + 1)).expect("our directory");
     for (arguments, named) in [
@@ -104,26 +106,26 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
         (&format!("saml_metadata={large}"), "1024 KiB"),
         (&format!("saml_metadata={}", serve_once(404, String::new())), "404"),
     ] {
-        let refused = node.refuses(&words(&format!("app add site {arguments}")));
+        let refused = node.run_failing(&words(&format!("app add site {arguments}")));
         assert!(refused.contains(named), "{arguments}: {refused}");
     }
-    assert_eq!(node.tells(&["app", "list"], ""), json!([]));
+    assert_eq!(node.run_json(&["app", "list"], ""), json!([]));
 
     // A recipe selects its protocol, unless the arguments describe an OAuth client.
     let is_own = |(protocol, recipe): &(AppProtocol, protocols::ProtocolRecipe)| {
         *protocol == AppProtocol::ForwardAuth && known(recipe.name).is_none()
     };
     let (_, recipe) = protocols::all_recipes().find(is_own).expect("a forward auth recipe");
-    assert_eq!(node.tells(&["recipe", "show", recipe.name], "")["protocol"], "forward_auth");
+    assert_eq!(node.run_json(&["recipe", "show", recipe.name], "")["protocol"], "forward_auth");
     for (address, protocol) in [("https://a.example", "forward_auth"), ("https://a.example/callback", "openid")] {
-        node.tells(&["app", "add", recipe.name, address], "");
-        assert_eq!(node.tells(&["app", "show", recipe.name], "")["protocol"], protocol);
-        node.tells(&["app", "delete", recipe.name], "");
+        node.run_json(&["app", "add", recipe.name, address], "");
+        assert_eq!(node.run_json(&["app", "show", recipe.name], "")["protocol"], protocol);
+        node.run_json(&["app", "delete", recipe.name], "");
     }
 }
 
-async fn world() -> World {
-    let world = World::of(
+async fn world() -> TestNode {
+    let world = TestNode::start_in(
         directory(),
         &[
             ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -136,13 +138,13 @@ async fn world() -> World {
     world
 }
 
-async fn browser<'a>(world: &'a World, user: &str) -> Browser<'a> {
+async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
 }
 
-async fn stored(world: &World, id: &str) -> Value {
+async fn stored(world: &TestNode, id: &str) -> Value {
     world.json("GET", &format!("/api/admin/clients/{id}"), None).await.expect(200).json()
 }
 

@@ -1,24 +1,24 @@
-//! The page that says whether somebody got into an app: each usual mistake in plain words, with the button that mends it.
+//! The page for testing an app's sign-in explains each common mistake and offers a button that fixes it.
 
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{FORM, World, directory};
+use crate::common::{FORM, TestNode, directory};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const TRIAL: &str = "/ui/apps/wiki/trial";
 
 struct Trial<'a> {
-    world: &'a World,
+    world: &'a TestNode,
     alice: Browser<'a>,
     secret: String,
 }
 
 impl Trial<'_> {
     /// An administrator, and an app with a secret.
-    async fn new(world: &World) -> Trial<'_> {
+    async fn new(world: &TestNode) -> Trial<'_> {
         let mut alice = Browser::new(world);
         alice.password("alice").await;
         world.login("alice", "alice123").await.expect(200);
@@ -38,8 +38,8 @@ impl Trial<'_> {
         self.world.form("/token", None, &form).await;
     }
 
-    /// What the page says.
-    async fn says(&mut self, wanted: &[&str]) -> String {
+    /// Asserts that the page contains these strings.
+    async fn assert_shows(&mut self, wanted: &[&str]) -> String {
         let page = html(&self.alice.get(TRIAL).await.expect(200));
         for text in wanted {
             assert!(page.contains(text), "{text:?} is missing: {page}");
@@ -52,8 +52,8 @@ impl Trial<'_> {
     }
 }
 
-async fn world() -> World {
-    World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
+async fn world() -> TestNode {
+    TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
 }
 
 /// A valid request of the app, except for these parameters, which come first.
@@ -74,16 +74,18 @@ fn request(but: &str) -> String {
 }
 
 #[tokio::test]
-async fn an_address_that_was_refused_is_allowed_by_a_button() {
+async fn rejected_redirect_uri_can_be_allowed_with_a_button() {
     let world = world().await;
     let mut trial = Trial::new(&world).await;
-    trial.says(&["No sign-ins to Wiki yet", "must be able to reach https://id.example"]).await;
+    trial.assert_shows(&["No sign-ins to Wiki yet", "must be able to reach https://id.example"]).await;
 
     trial.authorize(&request("redirect_uri=https://elsewhere.example/in")).await;
-    trial.says(&["currently registered at a different address, wiki.example", "only if it belongs to the app"]).await;
+    trial
+        .assert_shows(&["currently registered at a different address, wiki.example", "only if it belongs to the app"])
+        .await;
     let address = "https://wiki.example/other";
     trial.authorize(&request(&format!("redirect_uri={address}"))).await;
-    let page = trial.says(&["Sign-in to Wiki failed", "Allow this redirect URI", address]).await;
+    let page = trial.assert_shows(&["Sign-in to Wiki failed", "Allow this redirect URI", address]).await;
     assert!(!page.contains("currently registered at"), "{page}");
     assert!(page.contains(&format!("name=\"address\" value=\"{address}\"")), "{page}");
 
@@ -104,11 +106,11 @@ async fn an_address_that_was_refused_is_allowed_by_a_button() {
 }
 
 #[tokio::test]
-async fn each_usual_mistake_has_a_sentence_that_says_what_to_do() {
+async fn each_common_mistake_is_shown_with_a_remedy() {
     let world = world().await;
     let mut trial = Trial::new(&world).await;
     trial.authorize("client_id=wikki&response_type=code").await;
-    trial.says(&["No sign-ins to Wiki yet", "unknown client ID wikki", "set the client ID to wiki in"]).await;
+    trial.assert_shows(&["No sign-ins to Wiki yet", "unknown client ID wikki", "set the client ID to wiki in"]).await;
 
     for (but, told) in [
         ("scope=nothing", "openid profile email"),
@@ -117,30 +119,30 @@ async fn each_usual_mistake_has_a_sentence_that_says_what_to_do() {
         ("code_challenge=&code_challenge_method=", "did not use PKCE"),
     ] {
         trial.authorize(&request(but)).await;
-        trial.says(&["Sign-in to Wiki failed", told, "Error message:"]).await;
+        trial.assert_shows(&["Sign-in to Wiki failed", told, "Error message:"]).await;
     }
     trial.alice.post(TRIAL, &[("without", "pkce")]).await.expect(303);
     assert_eq!(trial.profile().await["pkce_optional"], true);
-    trial.says(&["No sign-ins to Wiki yet"]).await;
+    trial.assert_shows(&["No sign-ins to Wiki yet"]).await;
 
     trial.redeem("code=x&client_secret=wrong").await;
-    trial.says(&["sent an incorrect client secret, or none", "href=\"/ui/apps/wiki/secret\""]).await;
+    trial.assert_shows(&["sent an incorrect client secret, or none", "href=\"/ui/apps/wiki/secret\""]).await;
     let secret = trial.secret.clone();
     trial.redeem(&format!("code=x&client_secret={secret}")).await;
-    trial.says(&["had expired or was already used"]).await;
+    trial.assert_shows(&["had expired or was already used"]).await;
 
     let back = trial.authorize(&request("")).await;
     let code = back.split_once("code=").expect("a code").1.split('&').next().expect("it ends").to_owned();
     let known = format!("code={code}&client_secret={secret}");
     trial.redeem(&format!("{known}&redirect_uri=https://wiki.example/&code_verifier={VERIFIER}")).await;
-    trial.says(&["two different redirect URIs"]).await;
+    trial.assert_shows(&["two different redirect URIs"]).await;
     trial.redeem(&format!("{known}&redirect_uri=https://wiki.example/back&code_verifier=another")).await;
-    trial.says(&["code verifier that does not match"]).await;
+    trial.assert_shows(&["code verifier that does not match"]).await;
     trial.redeem(&format!("{known}&redirect_uri=https://wiki.example/back&code_verifier={VERIFIER}")).await;
-    trial.says(&["Wiki is connected"]).await;
+    trial.assert_shows(&["Wiki is connected"]).await;
     trial.redeem("code=x&client_secret=wrong").await;
-    trial.says(&["Sign-in to Wiki failed", "The last successful sign-in was"]).await;
+    trial.assert_shows(&["Sign-in to Wiki failed", "The last successful sign-in was"]).await;
     // A later attempt is shown too, although it may have come from another app.
     trial.authorize("client_id=wikki&response_type=code").await;
-    trial.says(&["sent an incorrect client secret", "Later, on", "unknown client ID wikki"]).await;
+    trial.assert_shows(&["sent an incorrect client secret", "Later, on", "unknown client ID wikki"]).await;
 }

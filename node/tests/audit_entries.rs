@@ -3,16 +3,16 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn latest(world: &World, action: &str) -> Value {
+async fn latest(world: &TestNode, action: &str) -> Value {
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     log["lines"].as_array().expect("lines").iter().find(|line| line["action"] == action).expect(action).clone()
 }

@@ -5,12 +5,12 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 use crate::link_journeys::{self, command};
 
 /// Stores 600 entries in the form of releases without message IDs. Returns the subjects of the failures, newest first.
 /// One block of the index has none.
-async fn fill(world: &World) -> Vec<String> {
+async fn fill(world: &TestNode) -> Vec<String> {
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let now_ms = log["lines"][0]["at_ms"].as_u64().expect("a sign-in");
     let mut failures = Vec::new();
@@ -21,7 +21,7 @@ async fn fill(world: &World) -> Vec<String> {
         let entry = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
         world.node.handle.note(&AuditEntry { subject, refused, ..entry }, Wall(now_ms + number / 10));
         if number % 50 == 49 {
-            world.node.handle.noted().await;
+            world.node.handle.flush_audit_log().await;
         }
     }
     failures.reverse();
@@ -36,7 +36,7 @@ fn subjects(text: &str) -> Vec<String> {
 #[tokio::test]
 async fn pages_of_the_api_the_console_and_the_export_have_each_failure_once() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);

@@ -9,20 +9,20 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
 use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::{Past, Storage};
+use symbolon_server::runtime::ports::{AuditSearch, Storage};
 use symbolon_server::storage::store::SqliteStorage;
 
-use crate::common::trio::{Trio, eventually};
+use crate::common::trio::{TestCluster, eventually};
 
 #[test]
 fn entry_reaches_an_absent_node_and_a_new_database_through_a_third_node() {
-    let mut trio = Trio::start();
-    let has_entry = |trio: &Trio, node| {
-        let output = trio.ask(node, &["audit", "--here", "--actor", "operator", "--subject", "finance"], "");
+    let mut trio = TestCluster::start();
+    let has_entry = |trio: &TestCluster, node| {
+        let output = trio.run(node, &["audit", "--here", "--actor", "operator", "--subject", "finance"], "");
         String::from_utf8_lossy(&output.stdout).contains("entry_id")
     };
     trio.stop(2);
-    trio.ends(0, &["group", "add", "finance", "--wait", "1"], "", 0);
+    trio.run_expecting(0, &["group", "add", "finance", "--wait", "1"], "", 0);
     trio.stop(0);
     assert!(has_entry(&trio, 1));
     trio.serve(2);
@@ -58,7 +58,7 @@ fn handover_replicates_own_entries_once_and_only_those_expire() {
         assert_eq!(log.delete_before(before_ms).unwrap(), deleted);
         assert_eq!(storage.audit_extent().unwrap().expired_until_ms, expired_until_ms);
     }
-    let remaining = storage.past(&Past { limit: 10, ..Past::default() }).unwrap();
+    let remaining = storage.past(&AuditSearch { limit: 10, ..AuditSearch::default() }).unwrap();
     assert_eq!(Vec::from_iter(remaining.iter().map(|row| row.1)), [4, 3, 2]);
 }
 
@@ -77,17 +77,17 @@ fn expiry_clock_of_a_rebuilt_node_starts_at_the_oldest_copied_entry() {
 
 #[test]
 fn eviction_is_still_reported_after_its_node_has_left() {
-    let mut trio = Trio::start();
+    let mut trio = TestCluster::start();
     trio.stop(2);
     // These row numbers are those of a log whose first million entries were evicted.
     let database = rusqlite::Connection::open(trio.dir.path().join("n3/data/symbolon.db")).unwrap();
     assert!(database.execute("UPDATE audit SET id = id + 1000000", []).unwrap() > 0);
     drop(database);
     trio.serve(2);
-    eventually("the node leaves", || trio.ask(2, &["node", "leave", "--yes"], "").status.success());
+    eventually("the node leaves", || trio.run(2, &["node", "leave", "--yes"], "").status.success());
     trio.stop(2);
     eventually("a peer reports the gap once", || {
-        let output = trio.ask(0, &["audit"], "");
+        let output = trio.run(0, &["audit"], "");
         String::from_utf8_lossy(&output.stderr).matches("reached the size limit").count() == 1
     });
 }

@@ -3,17 +3,17 @@
 use serde_json::{Value, json};
 use symbolon_core::time::Wall;
 
-use crate::common::World;
+use crate::common::TestNode;
 use crate::common::browser::html;
 use crate::link_journeys::{self, command};
 
 /// Stores an entry with this timestamp.
-async fn store(world: &World, at_ms: u64, entry: Value) {
+async fn store(world: &TestNode, at_ms: u64, entry: Value) {
     world.node.handle.note(&serde_json::from_value(entry).expect("an entry"), Wall(at_ms));
-    world.node.handle.noted().await;
+    world.node.handle.flush_audit_log().await;
 }
 
-async fn search(world: &World, query: &str) -> Value {
+async fn search(world: &TestNode, query: &str) -> Value {
     world.json("GET", &format!("/api/admin/audit?nodes=all&{query}"), None).await.expect(200).json()
 }
 
@@ -22,7 +22,7 @@ fn each(list: &Value, field: &str) -> String {
     list.as_array().into_iter().flatten().filter_map(|item| item[field].as_str()).collect::<Vec<_>>().join(" ")
 }
 
-async fn world() -> (World, u64) {
+async fn world() -> (TestNode, u64) {
     let (world, _) = link_journeys::world(Default::default()).await;
     world.login("alice", "alice123").await.expect(200);
     let now_ms = search(&world, "limit=1").await["lines"][0]["at_ms"].as_u64().expect("a sign-in");

@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use symbolon_server::crypto::provider::production;
-use symbolon_server::storage::backup::{ArchiveWriter, FORMAT, Manifest, Seal};
+use symbolon_server::storage::backup::{ArchiveWriter, BackupCipher, FORMAT, Manifest};
 use tempfile::TempDir;
 
 use crate::common::trio::{eventually, with_input};
@@ -18,11 +18,11 @@ use crate::settings_general::first_backup;
 const PASSPHRASE: &str = "correct horse battery";
 
 /// A node, and the backups of it.
-struct Home(TempDir);
+struct BackupFixture(TempDir);
 
-impl Home {
-    fn new() -> Home {
-        let home = Home(tempfile::tempdir().expect("a directory"));
+impl BackupFixture {
+    fn new() -> BackupFixture {
+        let home = BackupFixture(tempfile::tempdir().expect("a directory"));
         succeeds(&["init", &home.at("n1"), "--listen", &free_address().to_string()]);
         for (name, text) in [("key", PASSPHRASE), ("other", "another horse battery")] {
             fs::write(home.at(name), text).expect("our directory");
@@ -51,16 +51,16 @@ impl Home {
 
     fn add(&self, user: &str) {
         let added = with_input(&["--config", &self.config(), "user", "add", user], "correct horse battery\n");
-        assert!(added.status.success(), "{}", said(&added));
+        assert!(added.status.success(), "{}", output_text(&added));
     }
 
     fn users(&self, dir: &str) -> String {
         succeeds(&["--config", &self.at(&format!("{dir}/symbolon.toml")), "user", "list"])
     }
 
-    /// A node that was served once, with a backup that is sealed and one that has no identity.
-    fn backed_up() -> Home {
-        let home = Home::new();
+    /// A node that has run once, with one encrypted backup and one backup without the identity.
+    fn backed_up() -> BackupFixture {
+        let home = BackupFixture::new();
         let running = home.serve("n1");
         home.add("monday");
         succeeds(&["--config", &home.config(), "backup", &home.at("whole.tar"), "--key-file", &home.at("key")]);
@@ -79,20 +79,20 @@ impl Home {
     fn refuses(&self, file: &str, dir: &str, more: &[&str], expected: &str) {
         let before = contents(self.0.path());
         let output = self.restore(file, dir, more);
-        assert!(!output.status.success() && said(&output).contains(expected), "{}", said(&output));
+        assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
         assert_eq!(contents(self.0.path()), before, "nothing changes");
     }
 }
 
-fn said(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned() + &String::from_utf8_lossy(&output.stdout)
 }
 
 #[track_caller]
 fn succeeds(arguments: &[&str]) -> String {
     let output = symbolon(arguments);
-    assert!(output.status.success(), "{arguments:?}: {}", said(&output));
-    said(&output)
+    assert!(output.status.success(), "{arguments:?}: {}", output_text(&output));
+    output_text(&output)
 }
 
 /// All files under a directory, with their contents.
@@ -136,8 +136,8 @@ fn has(bytes: &[u8], part: &[u8]) -> bool {
 }
 
 #[test]
-fn a_node_comes_back_from_one_file() {
-    let home = Home::backed_up();
+fn node_is_restored_from_a_single_file() {
+    let home = BackupFixture::backed_up();
     assert_eq!(fs::metadata(home.at("whole.tar")).expect("it is there").permissions().mode() & 0o777, 0o600);
     let bytes = fs::read(home.at("whole.tar")).expect("it is there");
     for secret in [&b"PRIVATE KEY"[..], b"symbolon-identity", b"SQLite format", b"[cluster]"] {
@@ -145,10 +145,10 @@ fn a_node_comes_back_from_one_file() {
     }
 
     let told = home.restore("whole.tar", "elsewhere", &[]);
-    assert!(told.status.success(), "{}", said(&told));
+    assert!(told.status.success(), "{}", output_text(&told));
     for words in ["Restored node", "all users must sign in again", "Two nodes must never run with the same identity"]
     {
-        assert!(said(&told).contains(words), "{}", said(&told));
+        assert!(output_text(&told).contains(words), "{}", output_text(&told));
     }
     for (path, before) in contents(&home.0.path().join("n1")) {
         let file = path.strip_prefix(home.0.path().join("n1")).expect("it lies there");
@@ -169,7 +169,7 @@ fn a_node_comes_back_from_one_file() {
 #[test]
 fn scheduled_backups_restore_a_node_with_and_without_a_key() {
     for (option, target) in [("", "n1"), ("\nbackup_key_file = \"backup.key\"", "elsewhere")] {
-        let home = Home::new();
+        let home = BackupFixture::new();
         fs::copy(home.at("key"), home.at("n1/backup.key")).unwrap();
         let config = fs::read_to_string(home.config()).unwrap();
         fs::write(home.config(), config.replace("[node]", &format!("[node]{option}"))).unwrap();
@@ -181,7 +181,7 @@ fn scheduled_backups_restore_a_node_with_and_without_a_key() {
         drop(running);
 
         let restored = home.restore("scheduled.tar", target, &["--force"]);
-        assert!(restored.status.success(), "{}", said(&restored));
+        assert!(restored.status.success(), "{}", output_text(&restored));
         let _running = home.serve(target);
         let users = home.users(target);
         assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
@@ -189,12 +189,12 @@ fn scheduled_backups_restore_a_node_with_and_without_a_key() {
 }
 
 #[test]
-fn what_root_restores_belongs_to_the_user_of_the_node() {
+fn files_restored_by_root_belong_to_the_node_user() {
     const NOBODY: u32 = 65_534;
     if !geteuid().is_root() {
         return eprintln!("SKIPPED: only root gives files away");
     }
-    let home = Home::new();
+    let home = BackupFixture::new();
     drop(home.serve("n1"));
     contents(&home.0.path().join("n1"))
         .iter()
@@ -208,8 +208,8 @@ fn what_root_restores_belongs_to_the_user_of_the_node() {
 }
 
 #[test]
-fn a_nightly_backup_takes_the_database_back() {
-    let home = Home::backed_up();
+fn nightly_backup_restores_the_database() {
+    let home = BackupFixture::backed_up();
     let names: Vec<String> = members(&home.at("nightly.tar")).into_iter().map(|(name, _)| name).collect();
     let expected = [
         "backup.json",
@@ -226,7 +226,11 @@ fn a_nightly_backup_takes_the_database_back() {
     home.refuses("nightly.tar", "empty", &[], "does not include the identity");
     home.refuses("nightly.tar", "n1", &[], "Pass --force to continue");
     let told = home.restore("nightly.tar", "n1", &["--force"]);
-    assert!(told.status.success() && said(&told).contains("symbolon.db.before-restore"), "{}", said(&told));
+    assert!(
+        told.status.success() && output_text(&told).contains("symbolon.db.before-restore"),
+        "{}",
+        output_text(&told)
+    );
     {
         let _running = home.serve("n1");
         assert!(!home.users("n1").contains("tuesday"));
@@ -243,8 +247,8 @@ fn a_nightly_backup_takes_the_database_back() {
 }
 
 #[test]
-fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
-    let home = Home::backed_up();
+fn modified_backup_is_rejected_and_changes_nothing() {
+    let home = BackupFixture::backed_up();
     fs::copy(home.at("other"), home.at("key")).expect("our file");
     home.refuses("whole.tar", "new", &[], "was encrypted with a different passphrase or key file");
     fs::write(home.at("key"), PASSPHRASE).expect("our file");
@@ -285,7 +289,7 @@ fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
 
 #[test]
 fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     drop(home.serve("n1"));
     succeeds(&["init", &home.at("n2"), "--listen", &free_address().to_string()]);
     let config = home.at("n2/symbolon.toml");
@@ -299,13 +303,13 @@ fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
     // Without a configuration, the database still shows whose directory it is.
     fs::remove_file(home.config()).expect("init wrote it");
     let output = home.restore("n2.tar", "n1", &["--force"]);
-    assert!(!output.status.success() && said(&output).contains("symbolon.db belongs to node "));
+    assert!(!output.status.success() && output_text(&output).contains("symbolon.db belongs to node "));
     assert!(!Path::new(&home.at("n1/other.key")).exists());
 }
 
 #[test]
 fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     drop(home.serve("n1"));
     let path = Path::new;
     let keys = symbolon_server::crypto::identity::load(path(&home.at("n1/identity.key")), None, &production())
@@ -338,14 +342,14 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
     fs::write(home.config(), text.replace("users.toml", "../users.toml")).expect("our file");
     pack("outside.tar", &[("users.file", "n1/users.toml")]);
     let unnamed = symbolon(&["restore", &home.at("outside.tar"), "--force"]);
-    assert!(said(&unnamed).contains("pass the directory explicitly"), "{}", said(&unnamed));
+    assert!(output_text(&unnamed).contains("pass the directory explicitly"), "{}", output_text(&unnamed));
     assert!(!Path::new(&home.at("users.toml")).exists());
     home.refuses("outside.tar", "n1", &[], "n1/../users.toml");
 }
 
 #[test]
 fn oversized_tar_name_is_refused_without_reading_it() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     let mut header = tar::Header::new_gnu();
     header.set_entry_type(tar::EntryType::GNULongName);
     header.set_size(7 << 30);
@@ -360,7 +364,7 @@ fn oversized_tar_name_is_refused_without_reading_it() {
 
 #[test]
 fn backup_stages_its_plain_snapshot_in_the_data_directory() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     drop(home.serve("n1"));
     // A directory under the former name of the snapshot would make the backup fail if it were still used.
     fs::create_dir(home.at("n1.tar.database")).expect("our directory");
@@ -371,32 +375,32 @@ fn backup_stages_its_plain_snapshot_in_the_data_directory() {
 }
 
 #[test]
-fn a_backup_takes_nobodys_place() {
-    let home = Home::new();
+fn backup_does_not_overwrite_other_files() {
+    let home = BackupFixture::new();
     let backup = |more: &[&str]| symbolon(&[&["--config", &home.config(), "backup"], more].concat());
     let file = home.at("n1.tar");
-    assert!(said(&backup(&[&file, "--without-identity"])).contains("start the node once"));
+    assert!(output_text(&backup(&[&file, "--without-identity"])).contains("start the node once"));
     let _running = home.serve("n1");
-    assert!(said(&backup(&[&home.at("n1")])).contains("is a directory"));
-    assert!(said(&backup(&[&file])).contains("pass --key-file FILE or --without-identity"));
+    assert!(output_text(&backup(&[&home.at("n1")])).contains("is a directory"));
+    assert!(output_text(&backup(&[&file])).contains("pass --key-file FILE or --without-identity"));
     assert!(!Path::new(&file).exists());
     fs::write(&file, "mine").expect("our directory");
-    assert!(said(&backup(&[&file, "--without-identity"])).contains("already exists"));
+    assert!(output_text(&backup(&[&file, "--without-identity"])).contains("already exists"));
     assert_eq!(fs::read(&file).expect("it is there"), b"mine");
     // The leftovers of an interrupted backup do not block the next one.
     fs::write(home.at("n1.tar.unfinished"), "half").expect("our directory");
     fs::write(home.at("n1.tar.database"), "half").expect("our directory");
     let done = backup(&[&file, "--without-identity", "--force"]);
-    assert!(done.status.success(), "{}", said(&done));
+    assert!(done.status.success(), "{}", output_text(&done));
     let left = contents(home.0.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));
     assert_eq!(left.count(), 1);
 }
 
 #[test]
-fn whoever_ends_a_backup_finds_nothing_half_done() {
-    let home = Home::new();
+fn interrupted_backup_leaves_no_partial_files() {
+    let home = BackupFixture::new();
     drop(home.serve("n1"));
-    // As long as somebody else holds the database, the command waits for it.
+    // The command waits while another process has the database locked.
     let database = rusqlite::Connection::open(home.at("n1/data/symbolon.db")).expect("a database");
     let held: String =
         database.query_row("PRAGMA locking_mode = EXCLUSIVE", [], |row| row.get(0)).expect("it is free");
@@ -417,8 +421,8 @@ fn whoever_ends_a_backup_finds_nothing_half_done() {
 }
 
 #[test]
-fn what_is_sealed_opens_whole_or_not_at_all() {
-    let seal = |secret: u8| Seal::new(production(), [secret; 32].into());
+fn encrypted_data_decrypts_only_if_intact() {
+    let seal = |secret: u8| BackupCipher::new(production(), [secret; 32].into());
     const CHUNK: usize = 1 << 20;
     let sealed = |length: usize| {
         let mut bytes = Vec::new();
@@ -431,7 +435,7 @@ fn what_is_sealed_opens_whole_or_not_at_all() {
     };
     for length in [0, 1, CHUNK - 1, CHUNK, CHUNK + 1, 2 * CHUNK] {
         let bytes = sealed(length);
-        assert_eq!(bytes.len() as u64, Seal::length(length as u64));
+        assert_eq!(bytes.len() as u64, BackupCipher::length(length as u64));
         assert!(open(1, "a", &bytes).is_some_and(|out| out == vec![7; length]), "{length}");
         assert!(open(1, "b", &bytes).is_none() && open(2, "a", &bytes).is_none(), "{length}");
     }

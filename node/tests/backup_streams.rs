@@ -9,17 +9,17 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::common::trio::eventually;
-use crate::common::{PATIENCE, Process, free_address, terminal};
+use crate::common::{Process, TEST_TIMEOUT, free_address, terminal};
 
 const PASSPHRASE: &[u8] = b"correct horse battery\n";
 const CONFIG: &str = "n1/symbolon.toml";
 
 /// The working directory of all commands, with a stopped node in `n1`.
-struct Home(TempDir);
+struct BackupFixture(TempDir);
 
-impl Home {
-    fn new() -> Home {
-        let home = Home(tempfile::tempdir().expect("a directory"));
+impl BackupFixture {
+    fn new() -> BackupFixture {
+        let home = BackupFixture(tempfile::tempdir().expect("a directory"));
         home.succeeds(&["init", "n1", "--listen", &free_address().to_string()], b"");
         drop(home.serve("n1"));
         home
@@ -27,7 +27,7 @@ impl Home {
 
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new("timeout");
-        command.arg("--foreground").arg(PATIENCE.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
+        command.arg("--foreground").arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
         command.args(arguments).current_dir(self.0.path());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -78,7 +78,7 @@ fn json(bytes: &[u8]) -> Value {
 
 #[test]
 fn a_node_is_backed_up_verified_and_restored_through_pipes() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     let written = home.succeeds(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
     assert_eq!(json(&written.stderr)["bytes"], written.stdout.len(), "standard output has only the archive");
     assert_eq!(home.names("."), ["n1"]);
@@ -109,7 +109,7 @@ fn a_node_is_backed_up_verified_and_restored_through_pipes() {
 
 #[test]
 fn an_unusable_stream_is_refused_and_changes_nothing() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     let backup = home.backup();
     let mut modified = backup.clone();
     modified[backup.len() / 2] ^= 1;
@@ -134,7 +134,7 @@ fn an_unusable_stream_is_refused_and_changes_nothing() {
 
 #[test]
 fn terminals_closed_pipes_and_remote_urls_are_refused() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     let (_keyboard, screen) = terminal();
     let screen = || screen.try_clone().expect("a descriptor");
     let backup = ["--config", CONFIG, "backup", "-", "--without-identity"];
@@ -163,7 +163,7 @@ fn terminals_closed_pipes_and_remote_urls_are_refused() {
 
 #[test]
 fn restore_prompts_on_the_terminal_while_the_backup_comes_from_a_pipe() {
-    let home = Home::new();
+    let home = BackupFixture::new();
     let backup = home.backup();
     let (keyboard, screen) = terminal();
     let mut keyboard = File::from(keyboard);

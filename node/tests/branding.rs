@@ -9,7 +9,7 @@ use symbolon_server::config::{Accent, Settings, parse};
 use symbolon_server::setup::branding::{Logo, MAX_LOGO_BYTES};
 
 use crate::common::browser::html;
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 
 const SVG: &str =
     "<?xml version=\"1.0\"?>\n<!-- ours -->\n<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 1 1\"/>";
@@ -26,7 +26,7 @@ fn settings(option: &str) -> Result<Settings, String> {
 }
 
 #[test]
-fn a_logo_is_known_by_its_content() {
+fn logo_format_is_detected_from_content() {
     assert_eq!(read(b"\x89PNG\r\n\x1a\n and more"), Ok("image/png"));
     assert_eq!(read(b"\xff\xd8\xff\xe0"), Ok("image/jpeg"));
     assert_eq!(read(b"RIFF\x10\0\0\0WEBPVP8 "), Ok("image/webp"));
@@ -64,7 +64,7 @@ fn white_text_must_be_readable_on_the_colour() {
 }
 
 #[tokio::test]
-async fn pages_carry_the_look_of_the_operator() {
+async fn pages_use_the_configured_branding() {
     let dir = directory();
     std::fs::write(dir.path().join("node/logo"), SVG).expect("our directory");
     let look = [
@@ -73,7 +73,7 @@ async fn pages_carry_the_look_of_the_operator() {
         ("SYMBOLON_PAGES__LOGO", "logo"),
         ("SYMBOLON_PAGES__ACCENT", "#1d4ed8"),
     ];
-    let world = World::of(dir, &look).await;
+    let world = TestNode::start_in(dir, &look).await;
     let page = world.get("/ui/sign-in?to=/ui/account").await.expect(200);
     assert!(page.header("content-security-policy").contains("style-src 'self';"));
     let html = String::from_utf8(page.body.to_vec()).expect("text");
@@ -88,8 +88,8 @@ async fn pages_carry_the_look_of_the_operator() {
 }
 
 #[tokio::test]
-async fn without_a_look_there_is_none() {
-    let world = World::plain().await;
+async fn pages_have_no_branding_by_default() {
+    let world = TestNode::plain().await;
     world.get("/ui/assets/logo").await.error(404, "not_found");
     world.get("/ui/assets/accent.css").await.error(404, "not_found");
 }
@@ -120,7 +120,7 @@ fn logo_is_a_wordmark_if_it_is_twice_as_wide_as_high() {
 #[tokio::test]
 async fn dark_logo_replaces_the_backdrop_until_it_is_removed() {
     const PAGES: &str = "/api/admin/settings/pages";
-    let world = World::member().await;
+    let world = TestNode::member().await;
     let patch = async |values: Value| world.json("PATCH", PAGES, Some(json!({ "values": values }))).await;
     let page = async || html(&world.get("/ui/sign-in?to=/ui/account").await);
     let [light, dark] = [svg("viewBox='0 0 5 1'"), svg("viewBox='0 0 10 2'")].map(|mut image| {

@@ -7,10 +7,10 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::config::MAX_STAY_TTL;
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{Answer, FORM, Gate, World, directory};
-use crate::factors::turn_on;
+use crate::common::{FORM, TestNode, TestResponse, WriteGate, directory};
+use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;
 
 const OPTIONS: [(&str, &str); 3] = [
@@ -22,7 +22,7 @@ const UNTIL_CLOSED: Option<u64> = None;
 const STAYING_HOURS: Option<u64> = Some(MAX_STAY_TTL.as_secs() / 3600);
 
 /// For how many hours a browser keeps the session cookie of this answer. `None` if it ends with the browser.
-fn hours(answer: &Answer) -> Option<u64> {
+fn hours(answer: &TestResponse) -> Option<u64> {
     let mut cookies = answer.headers.get_all("set-cookie").iter().map(|cookie| cookie.to_str().expect("text"));
     let cookie = cookies.find(|cookie| cookie.starts_with("symbolon_session=")).expect("somebody is signed in");
     assert!(!cookie.contains("; Expires="), "{cookie}");
@@ -30,17 +30,18 @@ fn hours(answer: &Answer) -> Option<u64> {
     Some(seconds.parse::<u64>().expect("a number").div_ceil(3600))
 }
 
-async fn ticked(browser: &mut Browser<'_>, password: &str) -> Answer {
+async fn sign_in_persistently(browser: &mut Browser<'_>, password: &str) -> TestResponse {
     let form = [("request", "to=/ui/account"), ("username", "bob"), ("password", password), ("stay", "on")];
     browser.post("/ui/sign-in", &form).await
 }
 
 #[tokio::test]
 async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     for stays in [true, false] {
         let mut bob = Browser::new(&world);
-        let signed_in = if stays { ticked(&mut bob, "alice123").await } else { bob.password("bob").await };
+        let signed_in =
+            if stays { sign_in_persistently(&mut bob, "alice123").await } else { bob.password("bob").await };
         signed_in.expect(200);
         let page = html(&bob.get("/ui/sign-in?to=/ui/account").await.expect(200));
         assert_eq!(page.contains(r#"name="stay" checked>"#), stays, "{page}");
@@ -48,12 +49,12 @@ async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
 }
 
 #[tokio::test]
-async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second_step() {
-    let world = World::of(directory(), &OPTIONS).await;
+async fn stay_signed_in_applies_to_password_passkey_and_second_factor() {
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut bob = Browser::new(&world);
     assert!(html(&bob.get("/ui/sign-in").await).contains(r#"name="stay">"#));
-    assert!(html(&ticked(&mut bob, "mistyped").await.expect(400)).contains(r#"name="stay" checked>"#));
-    assert_eq!(hours(&ticked(&mut bob, "alice123").await), STAYING_HOURS);
+    assert!(html(&sign_in_persistently(&mut bob, "mistyped").await.expect(400)).contains(r#"name="stay" checked>"#));
+    assert_eq!(hours(&sign_in_persistently(&mut bob, "alice123").await), STAYING_HOURS);
     assert_eq!(hours(&bob.password("bob").await), UNTIL_CLOSED);
 
     let mut key = SoftwareKey::new(7, "id.example");
@@ -66,9 +67,9 @@ async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second
         assert_eq!(hours(&bob.json("/ui/sign-in/passkey/answer", shown).await), expected);
     }
 
-    let (_, codes) = turn_on(&mut bob).await;
+    let (_, codes) = enroll_totp(&mut bob).await;
     let second_step = |code| [("request", "to=/ui/account"), ("code", code)];
-    ticked(&mut bob, "alice123").await.expect(303);
+    sign_in_persistently(&mut bob, "alice123").await.expect(303);
     assert_eq!(hours(&bob.post("/ui/sign-in/second", &second_step(&*codes[0])).await), STAYING_HOURS);
     bob.password("bob").await.expect(303);
     let unticked = bob.post("/ui/sign-in/second", &second_step(&*codes[1])).await;
@@ -77,28 +78,29 @@ async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second
 
 #[tokio::test]
 async fn an_account_change_keeps_the_choice_to_stay_signed_in() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut bob = Browser::new(&world);
     let change = [("new", "a much longer password")];
     bob.password("bob").await.expect(200);
     assert_eq!(hours(&bob.post("/ui/account/password", &change).await), UNTIL_CLOSED);
-    ticked(&mut bob, change[0].1).await.expect(200);
+    sign_in_persistently(&mut bob, change[0].1).await.expect(200);
     assert_eq!(hours(&bob.post("/ui/account/password", &[("new", "yet another password")]).await), STAYING_HOURS);
 }
 
 #[tokio::test]
-async fn the_operator_can_take_the_box_away() {
-    let world = World::of(directory(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
+async fn operator_can_disable_stay_signed_in() {
+    let world =
+        TestNode::start_in(directory(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
     let mut bob = Browser::new(&world);
     assert!(!html(&bob.get("/ui/sign-in").await.expect(200)).contains(r#"name="stay""#));
-    assert_eq!(hours(&ticked(&mut bob, "alice123").await), UNTIL_CLOSED);
+    assert_eq!(hours(&sign_in_persistently(&mut bob, "alice123").await), UNTIL_CLOSED);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_quarter_of_an_hour_the_cookie_of_a_browser_makes_no_links_by_any_route() {
-    let clock = Arc::new(Ahead::default());
+async fn browser_session_older_than_15_minutes_cannot_create_links() {
+    let clock = Arc::new(OffsetClock::default());
     let own = clock.clone();
-    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), |ports| ports.clock = own).await;
+    let world = TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
     world.ready().await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
@@ -128,7 +130,7 @@ async fn after_a_quarter_of_an_hour_the_cookie_of_a_browser_makes_no_links_by_an
 
 #[tokio::test]
 async fn no_form_of_the_console_works_from_another_site() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
     alice.post("/ui/apps/new", &[("kind", "service"), ("name", "Shop")]).await.expect(200);

@@ -5,15 +5,15 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::smtp::{Manners, PLAIN, Smtp};
-use crate::common::solo::Solo;
-use crate::common::{Gate, World, at, directory};
+use crate::common::smtp::{PLAIN, Smtp, SmtpBehavior};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, WriteGate, at, directory};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
-async fn administrator(world: &World) -> Browser<'_> {
+async fn administrator(world: &TestNode) -> Browser<'_> {
     world.login("alice", "alice123").await.expect(200);
     let mut browser = Browser::new(world);
     browser.password("alice").await.expect(200);
@@ -45,17 +45,17 @@ fn outcomes(page: &str) -> Vec<&str> {
     page.split("data-outcome=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect()
 }
 
-async fn user(world: &World, name: &str) -> Value {
+async fn user(world: &TestNode, name: &str) -> Value {
     world.json("GET", &format!("/api/admin/bulk/users?user={name}"), None).await.expect(200).json()["users"][0].take()
 }
 
 #[tokio::test]
 async fn invitations_pause_when_deferred_and_are_emailed_once() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { puts_off: 1, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { puts_off: 1, ..PLAIN }).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", url.as_str()), ("SYMBOLON_MAIL__FROM", "login@example.org")];
-    let world = World::of(dir, &[OPTIONS, mail].concat()).await;
+    let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
     let mut alice = administrator(&world).await;
     let imported = import(&mut alice, "username,email,disabled\neva,eva@example.org,no\nivo,,no\numa,,yes\n").await;
     let paused = run(&mut alice, &imported).await;
@@ -80,8 +80,9 @@ async fn invitations_pause_when_deferred_and_are_emailed_once() {
 
 #[tokio::test]
 async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_sign_in() {
-    let clock = Arc::new(Ahead::default());
-    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), |ports| ports.clock = clock.clone()).await;
+    let clock = Arc::new(OffsetClock::default());
+    let world =
+        TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), |ports| ports.clock = clock.clone()).await;
     world.ready().await;
     let mut alice = administrator(&world).await;
     let imported = import(&mut alice, "username\neva\n").await;
@@ -106,7 +107,7 @@ async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_si
 
 #[tokio::test]
 async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differences() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,name,phone,groups\neva,\"=1+1, @x\",+49 30,\"[\"\"a,-b\"\"]\"\nivo,Ivo,,\n").await;
     let export = html(&alice.get("/ui/bulk/export").await.expect(200));
@@ -135,7 +136,7 @@ async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differe
 
 #[tokio::test]
 async fn large_lists_are_searched_in_parts_and_exported_whole() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let rows = String::from_iter((0..2500).map(|number| format!("u{number:04},N{}\n", 9999 - number)));
     import(&mut alice, &format!("username,name\n{rows}")).await;
@@ -150,35 +151,35 @@ async fn large_lists_are_searched_in_parts_and_exported_whole() {
 
 #[test]
 fn commands_invite_update_and_report_each_failure() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let file = at(solo.dir.path(), "users.csv");
     std::fs::write(&file, "username,name\neva,Eva\n").expect("a writable file");
-    let invited = solo.tells(&["import", "csv", &file, "--invite", "--yes"], "");
+    let invited = solo.run_json(&["import", "csv", &file, "--invite", "--yes"], "");
     assert!(invited["results"][0]["outcome"] == "link" && !invited.to_string().contains("no_password"), "{invited}");
-    assert_eq!(solo.tells(&["user", "list", "--status", "invited"], "")[0]["username"], "eva");
-    solo.refuses(&["user", "bulk", "disable", "alice", "absent", "eva", "--yes"]);
-    assert_eq!(solo.tells(&["user", "bulk", "invite", "eva", "--yes"], "")[0]["outcome"], "skipped");
-    assert!(solo.refuses(&["user", "list", "--status", "inactive-30"]).contains("days remaining: 30"));
-    assert_eq!(solo.runs(&["user", "bulk", "disable", "", "--yes"], "").status.code(), Some(2));
+    assert_eq!(solo.run_json(&["user", "list", "--status", "invited"], "")[0]["username"], "eva");
+    solo.run_failing(&["user", "bulk", "disable", "alice", "absent", "eva", "--yes"]);
+    assert_eq!(solo.run_json(&["user", "bulk", "invite", "eva", "--yes"], "")[0]["outcome"], "skipped");
+    assert!(solo.run_failing(&["user", "list", "--status", "inactive-30"]).contains("days remaining: 30"));
+    assert_eq!(solo.run(&["user", "bulk", "disable", "", "--yes"], "").status.code(), Some(2));
 
     std::fs::write(&file, "username,name,groups\neva,Ev").expect("a writable file");
-    assert!(!solo.runs(&["import", "csv", &file, "--update", "--yes"], "").status.success());
+    assert!(!solo.run(&["import", "csv", &file, "--update", "--yes"], "").status.success());
 
     std::fs::write(&file, "username,name,disabled\neva,Eva Berg,no\n").expect("a writable file");
     for (flag, name) in [("--plan", "Eva"), ("--yes", "Eva Berg")] {
-        let plan = solo.tells(&["import", "csv", &file, "--update", flag], "");
+        let plan = solo.run_json(&["import", "csv", &file, "--update", flag], "");
         assert!(
             plan["updates"][0]["username"] == "eva" && plan["notes"].to_string().contains("bulk enable"),
             "{plan}"
         );
-        let disabled = solo.tells(&["user", "list", "--status", "disabled"], "");
+        let disabled = solo.run_json(&["user", "list", "--status", "disabled"], "");
         assert_eq!((&disabled[0]["name"], &disabled[1]), (&json!(name), &Value::Null));
     }
 }
 
 #[tokio::test]
 async fn truncated_row_is_imported_but_rejected_in_an_update() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,name,groups\neva,Eva,crew\nivo,Ivo\n").await;
     for (file, status) in
@@ -192,7 +193,7 @@ async fn truncated_row_is_imported_but_rejected_in_an_update() {
 
 #[tokio::test]
 async fn preview_of_an_update_lists_only_the_claims_that_change() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,claims.site,claims.team,claims.desk\neva,Oslo,Payroll,Window\n").await;
     let file = "username,claims.site,claims.team,claims.floor\neva,Rome,Payroll,Top\n";
@@ -203,18 +204,18 @@ async fn preview_of_an_update_lists_only_the_claims_that_change() {
 
 #[test]
 fn taking_over_a_disabling_from_apply_is_reported_as_a_change() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let files = tempfile::tempdir().unwrap();
     std::fs::write(files.path().join("main.toml"), "name = 'main'\n[users.eva]\ndisabled = true\n").unwrap();
-    solo.tells(&["apply", files.path().to_str().unwrap(), "--yes"], "");
+    solo.run_json(&["apply", files.path().to_str().unwrap(), "--yes"], "");
     for outcome in ["changed", "skipped"] {
-        assert_eq!(solo.tells(&["user", "bulk", "disable", "eva", "--yes"], "")[0]["outcome"], outcome);
+        assert_eq!(solo.run_json(&["user", "bulk", "disable", "eva", "--yes"], "")[0]["outcome"], outcome);
     }
 }
 
 #[tokio::test]
 async fn known_address_neither_creates_a_duplicate_nor_loses_its_verification() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,email,email_verified\ntom,tom@example.org,yes\n").await;
     for (row, status, has_changes) in [("berg,Tom", 400, false), ("tom,Tom", 200, false), ("berg,berg", 200, true)] {

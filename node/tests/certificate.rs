@@ -1,5 +1,4 @@
-//! Certificates by command: an authority, what it signs for a node, and a running node that loads its new certificate
-//! by itself.
+//! The certificate commands: creating a CA, issuing a node's certificate, and automatic reloading by a running node.
 
 use std::fs;
 use std::path::Path;
@@ -12,9 +11,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, PATIENCE, World, at, symbolon};
+use crate::common::{self, TEST_TIMEOUT, TestNode, at, symbolon};
 
-const OFTEN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[track_caller]
 fn run(arguments: &[&str]) {
@@ -22,8 +21,8 @@ fn run(arguments: &[&str]) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// The certificate that a caller sees who trusts this authority and asks for this name.
-async fn seen(world: &World, ca: &Path, name: &'static str) -> Option<CertificateDer<'static>> {
+/// The certificate presented to a client that trusts this CA and requests this server name.
+async fn served_certificate(world: &TestNode, ca: &Path, name: &'static str) -> Option<CertificateDer<'static>> {
     let stream = TcpStream::connect(world.node.address).await.expect("it listens");
     let trust = tls::client(Some(ca)).expect("an authority");
     let stream = TlsConnector::from(trust).connect(ServerName::try_from(name).expect("a name"), stream).await.ok()?;
@@ -31,28 +30,28 @@ async fn seen(world: &World, ca: &Path, name: &'static str) -> Option<Certificat
 }
 
 #[tokio::test]
-async fn a_running_node_takes_up_what_an_authority_signs() {
-    let world = World::start().await;
+async fn running_node_loads_a_newly_issued_certificate() {
+    let world = TestNode::start().await;
     let (home, ca) = (world.dir.path().join("node"), at(world.dir.path(), "ca"));
     let config = at(&home, "symbolon.toml");
     let (own, other) = (home.join("tls/ca.pem"), Path::new(&ca).join("ca.pem"));
     let mut reloader = world.node.reloader(world.settings.clone());
-    let before = seen(&world, &own, "localhost").await.expect("init made it");
+    let before = served_certificate(&world, &own, "localhost").await.expect("init made it");
 
     run(&["certificate", "authority", &ca]);
     run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--host", "id.example.org"]);
-    assert_eq!(seen(&world, &own, "localhost").await, Some(before), "nobody has looked yet");
-    let renewed = tokio::time::timeout(PATIENCE, reloader.renewed(OFTEN)).await;
+    assert_eq!(served_certificate(&world, &own, "localhost").await, Some(before), "nobody has looked yet");
+    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(POLL_INTERVAL)).await;
     renewed.expect("it looks often").expect("the new one is right");
-    let first = seen(&world, &other, "id.example.org").await.expect("the new one is served");
-    assert_eq!(seen(&world, &own, "localhost").await, None, "another authority signed it");
+    let first = served_certificate(&world, &other, "id.example.org").await.expect("the new one is served");
+    assert_eq!(served_certificate(&world, &own, "localhost").await, None, "another authority signed it");
 
     // A renewal keeps the key, so each of the two files fits the other at any time.
     let key = fs::read(home.join("tls/server.key")).expect("our file");
     run(&["certificate", "issue", "--config", &config, "--ca", &ca]);
     assert_eq!(fs::read(home.join("tls/server.key")).expect("our file"), key);
-    reloader.renewed(OFTEN).await.expect("the new one is right");
-    let second = seen(&world, &other, "localhost").await.expect("it is served");
+    reloader.renewed(POLL_INTERVAL).await.expect("the new one is right");
+    let second = served_certificate(&world, &other, "localhost").await.expect("it is served");
     assert_ne!(first, second);
 
     // With a new key, key and certificate match only once both files are replaced.
@@ -60,16 +59,20 @@ async fn a_running_node_takes_up_what_an_authority_signs() {
     run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--new-key"]);
     let whole = fs::read(home.join("tls/server.pem")).expect("our file");
     fs::write(home.join("tls/server.pem"), cert).expect("our file");
-    let refused = reloader.renewed(OFTEN).await.expect_err("they do not belong together").to_string();
+    let refused = reloader.renewed(POLL_INTERVAL).await.expect_err("they do not belong together").to_string();
     assert!(refused.contains("tls.cert and tls.key cannot be used"), "{refused}");
-    assert_eq!(seen(&world, &other, "localhost").await, Some(second.clone()), "the former one is served on");
+    assert_eq!(
+        served_certificate(&world, &other, "localhost").await,
+        Some(second.clone()),
+        "the former one is served on"
+    );
     fs::write(home.join("tls/server.pem"), whole).expect("our file");
-    reloader.renewed(OFTEN).await.expect("both are there");
-    assert_ne!(seen(&world, &other, "localhost").await, Some(second));
+    reloader.renewed(POLL_INTERVAL).await.expect("both are there");
+    assert_ne!(served_certificate(&world, &other, "localhost").await, Some(second));
 }
 
 #[test]
-fn an_authority_is_never_replaced_and_signs_for_bounded_times() {
+fn ca_is_never_overwritten_and_limits_certificate_lifetimes() {
     let dir = tempfile::tempdir().expect("a directory");
     let (ca, home) = (at(dir.path(), "ca"), at(dir.path(), "n1"));
     run(&["certificate", "authority", &ca]);
@@ -87,7 +90,7 @@ fn an_authority_is_never_replaced_and_signs_for_bounded_times() {
 }
 
 #[test]
-fn commands_know_their_node_by_its_certificate_at_any_address() {
+fn commands_recognize_their_node_by_certificate_at_any_address() {
     let dir = tempfile::tempdir().expect("a directory");
     let home = dir.path().join("n1");
     run(&["init", &home.display().to_string(), "--listen", "192.0.2.1:8443"]);
@@ -97,8 +100,8 @@ fn commands_know_their_node_by_its_certificate_at_any_address() {
 }
 
 #[tokio::test]
-async fn anybody_can_download_the_authority_that_apps_have_to_know() {
-    let world = World::of(common::directory(), &[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+async fn ca_certificate_can_be_downloaded_without_authentication() {
+    let world = TestNode::start_in(common::directory(), &[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
     let answer = world.get("/ca.pem").await.expect(200);
     assert_eq!(answer.body.to_vec(), fs::read(world.ca()).expect("init made it"));
     assert_eq!(answer.header("content-disposition"), "attachment; filename=\"ca.pem\"");
@@ -110,5 +113,5 @@ async fn anybody_can_download_the_authority_that_apps_have_to_know() {
     alice.password("alice").await;
     let page = alice.get(&format!("/ui/apps/{}/settings", client["client_id"].as_str().expect("an id"))).await;
     assert!(html(&page).contains(&format!("href=\"{ISSUER}/ca.pem\"")), "{}", html(&page));
-    World::plain().await.get("/ca.pem").await.error(404, "not_found");
+    TestNode::plain().await.get("/ca.pem").await.error(404, "not_found");
 }

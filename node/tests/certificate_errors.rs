@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer};
 use symbolon_server::net::client::{Client, Trust};
-use symbolon_server::pki::tls::{self, JudgedCertificate, TlsError};
+use symbolon_server::pki::tls::{self, CertificateReport, TlsError};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 
-use crate::common::{World, at, directory, settings, symbolon};
+use crate::common::{TestNode, at, directory, settings, symbolon};
 
 /// A file that `pki_samples/generate` wrote.
 fn sample(name: &str) -> PathBuf {
@@ -98,7 +98,7 @@ async fn commands_recognize_a_node_whose_chain_is_in_reverse_order() {
     let dir = directory();
     let (ca, cert) = (dir.path().join("node/tls/ca.pem"), dir.path().join("node/tls/server.pem"));
     fs::write(&cert, text(ca) + &text(&cert)).expect("our file");
-    let world = World::of(dir, &[]).await;
+    let world = TestNode::start_in(dir, &[]).await;
     let client = Client::trusting(Trust::Certificate(&cert), None).expect("a certificate");
     let ready = client.ask(&format!("https://{}", world.node.address), ("GET", "/readyz"), None, None).await;
     assert_eq!(ready.map(|response| response.status), Ok(200));
@@ -114,7 +114,7 @@ fn the_own_address_is_required_only_if_it_is_verified_or_the_cluster_ca_signed()
             environment.extend([("SYMBOLON_TLS__CERT", certificate), ("SYMBOLON_TLS__KEY", public.as_str())]);
         }
         environment.extend(more);
-        let judged = JudgedCertificate::in_file(&settings(dir.path(), &environment)).expect("a certificate");
+        let judged = CertificateReport::in_file(&settings(dir.path(), &environment)).expect("a certificate");
         // The samples are valid from the day on which they were generated.
         let flaws = judged.flaws(SystemClock::default().now().wall).into_iter();
         flaws.filter(|(name, _)| *name == "certificate_name").map(|(_, detail)| detail).collect::<String>()

@@ -1,5 +1,5 @@
-//! Certificate flaws that callers would notice are reported to operators: in `/readyz`, `status`, `config check`,
-//! `check golden` and the metrics.
+//! Certificate problems that would affect clients are reported to operators in `/readyz`, `status`, `config check`,
+//! `check sign-in` and the metrics.
 
 use std::fs;
 use std::path::Path;
@@ -10,12 +10,12 @@ use rustls_pki_types::CertificateDer;
 use serde_json::Value;
 use symbolon_core::time::Wall;
 use symbolon_server::net::client::{Client, Trust};
-use symbolon_server::pki::authority::{Authority, Validity};
-use symbolon_server::pki::tls::{ExpectedCertificate, JudgedCertificate};
+use symbolon_server::pki::authority::{CertificateAuthority, Validity};
+use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 
-use crate::common::{self, Gate, World, at, directory, settings, symbolon};
+use crate::common::{self, TestNode, WriteGate, at, directory, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -23,10 +23,10 @@ fn now() -> Wall {
     SystemClock::default().now().wall
 }
 
-/// Gives the node in this directory a certificate of its own development authority.
-fn give(dir: &Path, hosts: &[&str], validity: Validity) {
+/// Issues a certificate from the cluster CA to the node in this directory.
+fn issue_certificate(dir: &Path, hosts: &[&str], validity: Validity) {
     let home = dir.join("node");
-    let ca = Authority::read(&home.join("tls")).expect("init made it");
+    let ca = CertificateAuthority::read(&home.join("tls")).expect("init made it");
     let key = KeyPair::from_pem(&fs::read_to_string(home.join("tls/server.key")).expect("a key")).expect("a key");
     let hosts = hosts.iter().map(|host| (*host).to_owned()).collect();
     fs::write(home.join("tls/server.pem"), ca.issue("node", hosts, &key, validity).expect("hosts")).expect("a file");
@@ -37,14 +37,14 @@ fn names(list: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn every_tool_of_the_operator_tells_what_callers_find() {
+async fn every_operator_tool_reports_certificate_problems() {
     let dir = directory();
     let listen = common::free_address().to_string();
     let path = at(&dir.path().join("node"), "symbolon.toml");
     let text = fs::read_to_string(&path).expect("init wrote it").replace("127.0.0.1:0", &listen);
     fs::write(&path, text).expect("our directory");
     let ended = now().before(DAY * 35);
-    give(dir.path(), &["localhost"], Validity::Between(ended.before(DAY * 365), ended));
+    issue_certificate(dir.path(), &["localhost"], Validity::Between(ended.before(DAY * 365), ended));
 
     let checked = symbolon(&["config", "check", "--config", &path]);
     let said = String::from_utf8_lossy(&checked.stdout).into_owned();
@@ -52,7 +52,7 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
     assert!(said.contains("the certificate expired on ") && !said.contains("no problems"), "{said}");
     assert!(said.contains("is not valid for 127.0.0.1 (this node's address)"), "{said}");
 
-    let world = World::begin(dir, &[], Gate::default()).await;
+    let world = TestNode::spawn(dir, &[], WriteGate::default()).await;
     let origin = format!("https://{listen}");
     // Usual callers refuse the certificate.
     let anybody = Client::trusting(Trust::Anybody, None).expect("no file is read");
@@ -87,7 +87,7 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
     assert!(said.contains("presents a valid certificate") && said.contains("expired on "), "{said}");
 
     // A valid certificate clears the warnings.
-    give(world.dir.path(), &["127.0.0.1"], Validity::Between(now().before(DAY), now().after(DAY * 90)));
+    issue_certificate(world.dir.path(), &["127.0.0.1"], Validity::Between(now().before(DAY), now().after(DAY * 90)));
     let mut reloader = world.node.reloader(world.settings.clone());
     reloader.reload(&world.settings).await.expect("good files");
     assert_eq!(alarms().await, "");
@@ -100,7 +100,7 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
 fn cluster_ca_is_reported_before_it_expires_and_can_be_renewed() {
     let dir = directory();
     let (home, settings) = (dir.path().join("node"), settings(dir.path(), &[]));
-    let (ca, file) = (Authority::read(&home.join("tls")).expect("the CA"), home.join("tls/ca.pem"));
+    let (ca, file) = (CertificateAuthority::read(&home.join("tls")).expect("the CA"), home.join("tls/ca.pem"));
     assert!(ca.expiry() > Some(now().after(DAY * 7299)));
     let key = KeyPair::from_pem(&ca.key()).expect("a key");
     let shorten = |name: &str, days: i64| {
@@ -111,7 +111,7 @@ fn cluster_ca_is_reported_before_it_expires_and_can_be_renewed() {
             time::OffsetDateTime::from_unix_timestamp(now().seconds() as i64 + days * 86_400).expect("a date");
         fs::write(&file, params.self_signed(&key).expect("a certificate").pem()).expect("our directory");
     };
-    let flaw = || JudgedCertificate::in_file(&settings).expect("a certificate").flaws(now()).pop().map(|flaw| flaw.0);
+    let flaw = || CertificateReport::in_file(&settings).expect("a certificate").flaws(now()).pop().map(|flaw| flaw.0);
     let renew = || symbolon(&["certificate", "authority", "--renew", &at(&home, "tls")]).status.code();
     shorten("Another CA", 1);
     assert_eq!((flaw(), renew()), (None, Some(2)));
@@ -128,12 +128,12 @@ fn cluster_ca_is_reported_before_it_expires_and_can_be_renewed() {
 }
 
 #[test]
-fn notice_of_the_end_depends_on_the_length_of_a_life() {
+fn expiry_warning_period_depends_on_certificate_lifetime() {
     let dir = directory();
     let flaws = |life: u32, left: u32| {
         let ends = now().after(DAY * left + DAY / 2);
-        give(dir.path(), &["127.0.0.1"], Validity::Between(ends.before(DAY * life), ends));
-        let judged = JudgedCertificate::in_file(&settings(dir.path(), &[])).expect("a certificate");
+        issue_certificate(dir.path(), &["127.0.0.1"], Validity::Between(ends.before(DAY * life), ends));
+        let judged = CertificateReport::in_file(&settings(dir.path(), &[])).expect("a certificate");
         judged.flaws(now()).into_iter().map(|(name, _)| name).collect::<Vec<_>>()
     };
     let soon = vec!["certificate_ends_soon"];
@@ -142,14 +142,14 @@ fn notice_of_the_end_depends_on_the_length_of_a_life() {
     assert_eq!(flaws(30, 40), ["certificate_not_valid_yet"]);
 }
 
-/// Certificates of an authority: its own one, and one that it signed for an intermediate authority or a server.
-struct Made {
+/// A generated certificate for a root CA, an intermediate CA or a server.
+struct TestCertificate {
     pem: CertificateDer<'static>,
     params: CertificateParams,
     key: KeyPair,
 }
 
-fn made(name: &str, is_authority: bool, by: Option<&Made>) -> Made {
+fn generate(name: &str, is_authority: bool, by: Option<&TestCertificate>) -> TestCertificate {
     let mut params = CertificateParams::new(vec!["id.example.org".to_owned()]).expect("a host");
     params.distinguished_name.push(DnType::CommonName, name);
     if is_authority {
@@ -160,28 +160,28 @@ fn made(name: &str, is_authority: bool, by: Option<&Made>) -> Made {
         Some(by) => params.signed_by(&key, &Issuer::from_params(&by.params, &by.key)),
         None => params.self_signed(&key),
     };
-    Made { pem: certificate.expect("a certificate").der().clone(), params, key }
+    TestCertificate { pem: certificate.expect("a certificate").der().clone(), params, key }
 }
 
 #[test]
-fn an_intermediate_authority_has_to_come_along() {
+fn chain_must_include_the_intermediate_ca() {
     let dir = tempfile::tempdir().expect("a directory");
-    let root = made("Example root", true, None);
-    let middle = made("Example issuer", true, Some(&root));
-    let own = made("id.example.org", false, Some(&middle));
+    let root = generate("Example root", true, None);
+    let middle = generate("Example issuer", true, Some(&root));
+    let own = generate("id.example.org", false, Some(&middle));
     let file = dir.path().join("ca.pem");
-    let pem = |made: &Made| {
+    let pem = |made: &TestCertificate| {
         use base64::Engine;
         let text = base64::engine::general_purpose::STANDARD.encode(&made.pem);
         format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
     };
     fs::write(&file, pem(&root)).expect("our directory");
     let knowing = ExpectedCertificate { ca: Some(&file), ..ExpectedCertificate::default() };
-    let judged = |chain: &[&Made], expected: &ExpectedCertificate<'_>| {
+    let judged = |chain: &[&TestCertificate], expected: &ExpectedCertificate<'_>| {
         let chain: Vec<_> = chain.iter().map(|made| made.pem.clone()).collect();
-        let judged = JudgedCertificate::of(&chain, expected).expect("it can be read");
+        let judged = CertificateReport::of(&chain, expected).expect("it can be read");
         let flaws: Vec<_> = judged.flaws(now()).into_iter().map(|(name, _)| name).collect();
-        (flaws, judged.stranger().map(str::to_owned))
+        (flaws, judged.unknown_issuer().map(str::to_owned))
     };
     assert_eq!(judged(&[&own], &knowing), (vec!["certificate_chain"], None));
     assert_eq!(judged(&[&own, &middle], &knowing), (vec![], None));

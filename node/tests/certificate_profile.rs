@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
-use symbolon_server::pki::authority::{Authority, Validity, read_key};
+use symbolon_server::pki::authority::{CertificateAuthority, Validity, read_key};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 use x509_cert::ext::pkix::ExtendedKeyUsage;
 
-use crate::common::{PATIENCE, World, at, directory, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, at, directory, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const SERVER_AUTH: &str = "1.3.6.1.5.5.7.3.1";
@@ -54,9 +54,9 @@ fn certificates_for_one_key_have_unique_serials_and_a_lifetime_that_apple_accept
 
 #[tokio::test]
 async fn a_node_replaces_a_certificate_that_is_valid_for_too_long_or_not_yet() {
-    let world = World::start().await;
+    let world = TestNode::start().await;
     let (cert, now) = (&world.settings.tls_cert, SystemClock::default().now().wall);
-    let ca = Authority::read(&world.dir.path().join("node/tls")).expect("init made it");
+    let ca = CertificateAuthority::read(&world.dir.path().join("node/tls")).expect("init made it");
     let key = read_key(&world.settings.tls_key).expect("init made it");
     let hosts = || ["localhost", "127.0.0.1", "extra.example.org"].map(str::to_owned).to_vec();
     for (validity, is_replaced) in [
@@ -67,7 +67,7 @@ async fn a_node_replaces_a_certificate_that_is_valid_for_too_long_or_not_yet() {
         let before = ca.issue("node", hosts(), &key, validity).expect("valid hosts");
         fs::write(cert, &before).expect("our file");
         let mut reloader = world.node.reloader(world.settings.clone());
-        let limit = if is_replaced { PATIENCE } else { Duration::from_millis(200) };
+        let limit = if is_replaced { TEST_TIMEOUT } else { Duration::from_millis(200) };
         let renewed = tokio::time::timeout(limit, reloader.renewed(Duration::from_millis(20))).await;
         assert_eq!(matches!(renewed, Ok(Ok(()))), is_replaced, "{validity:?}");
         assert_eq!(fs::read_to_string(cert).expect("our file") != before, is_replaced, "{validity:?}");

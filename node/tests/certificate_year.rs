@@ -1,5 +1,5 @@
-//! A year with a moved clock: where a member has the authority, certificates are renewed by themselves, and callers
-//! never see one that is wrong. Where no member has it, the node warns in time that its certificate expires.
+//! Certificate renewal over a simulated year. If a member has the CA key, certificates are renewed automatically and
+//! clients never see an invalid one. Otherwise, the node warns before its certificate expires.
 
 use std::fs;
 use std::path::Path;
@@ -11,32 +11,32 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::Value;
 use symbolon_core::time::{Now, Wall};
 use symbolon_server::cluster::join;
-use symbolon_server::cluster::members::Silence;
+use symbolon_server::cluster::members::PeerQueryError;
 use symbolon_server::net::client::{Client, Trust};
 use symbolon_server::pki::certificate::VALIDITY;
 use symbolon_server::pki::tls;
-use symbolon_server::pki::tls::{ExpectedCertificate, JudgedCertificate};
+use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 use tempfile::TempDir;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{Gate, PATIENCE, World, at, free_address, settings, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, at, free_address, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-const OFTEN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long the test waits for a renewal at a node that has no member to ask.
-const SOON: Duration = Duration::from_millis(300);
+const RENEWAL_WAIT: Duration = Duration::from_millis(300);
 
 /// The wall clock and the monotonic clock, both moved ahead by `ahead_ms`.
 #[derive(Default)]
-struct Moved {
+struct OffsetClock {
     real: SystemClock,
     ahead_ms: AtomicU64,
 }
 
-impl Moved {
-    fn pass(&self, time: Duration) {
+impl OffsetClock {
+    fn advance(&self, time: Duration) {
         self.ahead_ms.fetch_add(time.as_millis() as u64, Ordering::SeqCst);
     }
 
@@ -45,7 +45,7 @@ impl Moved {
     }
 }
 
-impl Clock for Moved {
+impl Clock for OffsetClock {
     fn now(&self) -> Now {
         let (now, ahead) = (self.real.now(), Duration::from_millis(self.ahead_ms.load(Ordering::SeqCst)));
         Now { tick: now.tick.after(ahead), wall: now.wall.after(ahead) }
@@ -56,7 +56,7 @@ impl Clock for Moved {
     }
 }
 
-/// Runs a command while the nodes of this process go on.
+/// Runs a command without blocking the nodes in this process.
 async fn command(arguments: &[&str]) -> String {
     let arguments: Vec<String> = arguments.iter().map(|argument| (*argument).to_owned()).collect();
     let run = move || symbolon(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
@@ -66,7 +66,7 @@ async fn command(arguments: &[&str]) -> String {
 }
 
 /// A new node, made with these further arguments of `init`.
-async fn made(name: &str, further: &[&str]) -> TempDir {
+async fn init_node(name: &str, further: &[&str]) -> TempDir {
     let (dir, listen) = (tempfile::tempdir().expect("a directory"), free_address().to_string());
     let place = at(dir.path(), "node");
     command(&[&["init", &place, "--name", name, "--listen", &listen], further].concat()).await;
@@ -77,42 +77,43 @@ fn config(dir: &Path) -> String {
     at(&dir.join("node"), "symbolon.toml")
 }
 
-async fn serve(dir: TempDir, clock: &Arc<Moved>) -> World {
+async fn serve(dir: TempDir, clock: &Arc<OffsetClock>) -> TestNode {
     let clock = clock.clone();
-    World::begin_on(dir, &[], Gate::default(), |ports| ports.clock = clock).await
+    TestNode::spawn_with(dir, &[], WriteGate::default(), |ports| ports.clock = clock).await
 }
 
 /// The certificate chain that the node serves now, whether or not it is trusted.
-async fn seen(world: &World) -> Vec<CertificateDer<'static>> {
+async fn served_chain(world: &TestNode) -> Vec<CertificateDer<'static>> {
     let client = Client::trusting(Trust::Anybody, None).expect("no file is read");
     client.certificates(&world.settings.address).await.expect("it listens")
 }
 
-async fn judged(world: &World) -> JudgedCertificate {
-    JudgedCertificate::of(&seen(world).await, &ExpectedCertificate::of(&world.settings)).expect("a certificate")
+async fn certificate_status(world: &TestNode) -> CertificateReport {
+    CertificateReport::of(&served_chain(world).await, &ExpectedCertificate::of(&world.settings))
+        .expect("a certificate")
 }
 
-/// Whether a caller who trusts this authority trusts the node.
-async fn trusts(ca: &Path, world: &World) -> bool {
+/// Whether a client that trusts this CA accepts the node's certificate.
+async fn trusts(ca: &Path, world: &TestNode) -> bool {
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = ServerName::try_from("127.0.0.1").expect("an address");
     TlsConnector::from(tls::client(Some(ca)).expect("an authority")).connect(name, stream).await.is_ok()
 }
 
 /// A node that a member invited, before it serves.
-async fn joined(name: &str, inviter: &World) -> TempDir {
+async fn joined(name: &str, inviter: &TestNode) -> TempDir {
     let invited = command(&["--config", &config(inviter.dir.path()), "cluster", "invite"]).await;
     let invitation = invited.split_whitespace().find(|word| join::read(word).is_some()).expect("an invitation");
-    let dir = made(name, &["--join", invitation]).await;
+    let dir = init_node(name, &["--join", invitation]).await;
     assert!(dir.path().join("node/tls/ca.key").exists(), "until it joins, it has an authority of its own");
     join::join(&settings(dir.path(), &[]), invitation).await.expect("the invitation is good");
     dir
 }
 
 #[tokio::test]
-async fn a_member_with_the_authority_keeps_the_others_in_certificates() {
-    let clock = Arc::new(Moved::default());
-    let first = serve(made("n1", &[]).await, &clock).await;
+async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
+    let clock = Arc::new(OffsetClock::default());
+    let first = serve(init_node("n1", &[]).await, &clock).await;
     first.ready().await;
     let second = serve(joined("n2", &first).await, &clock).await;
     assert!(
@@ -120,57 +121,57 @@ async fn a_member_with_the_authority_keeps_the_others_in_certificates() {
         "who trusts the first node trusts the second, from the first moment on"
     );
     second.ready().await;
-    let key_of_authority = |world: &World| world.dir.path().join("node/tls/ca.key").exists();
+    let key_of_authority = |world: &TestNode| world.dir.path().join("node/tls/ca.key").exists();
     assert!(key_of_authority(&first) && !key_of_authority(&second), "the key stays where it was");
 
     let other = first.node.handle.view().identity.node;
     assert_eq!(second.node.members.others(), [other]);
-    assert_eq!(second.node.members.ask(other, "weather", b"").await, Err(Silence::Older));
+    assert_eq!(second.node.members.ask(other, "weather", b"").await, Err(PeerQueryError::Older));
 
     // A member without the authority invites a third one, which asks the others.
     let third = serve(joined("n3", &second).await, &clock).await;
     third.ready().await;
     assert!(!trusts(&first.ca(), &third).await);
     let mut reloader = third.node.reloader(third.settings.clone());
-    let renewed = tokio::time::timeout(PATIENCE, reloader.renewed(OFTEN)).await;
+    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(POLL_INTERVAL)).await;
     renewed.expect("the first one signs").expect("it is right");
     assert!(trusts(&first.ca(), &third).await && !key_of_authority(&third));
 
-    let (begun, key) = (judged(&second).await, fs::read(&second.settings.tls_key).expect("a key"));
+    let (begun, key) = (certificate_status(&second).await, fs::read(&second.settings.tls_key).expect("a key"));
     let mut reloader = second.node.reloader(second.settings.clone());
     let mut renewals = 0;
     for day in (0..600).step_by(20) {
-        if judged(&second).await.ends().distance(clock.wall()) < VALIDITY / 3 {
-            let renewed = tokio::time::timeout(PATIENCE, reloader.renewed(OFTEN)).await;
+        if certificate_status(&second).await.ends().distance(clock.wall()) < VALIDITY / 3 {
+            let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(POLL_INTERVAL)).await;
             renewed.expect("a member signs").expect("it is right");
             renewals += 1;
         }
-        let now = judged(&second).await;
+        let now = certificate_status(&second).await;
         assert!(
-            now.flaws(clock.wall()).is_empty() && now.is_like(&begun),
+            now.flaws(clock.wall()).is_empty() && now.has_same_issuer(&begun),
             "day {day}: {:?}",
             now.flaws(clock.wall())
         );
-        clock.pass(DAY * 20);
+        clock.advance(DAY * 20);
     }
     assert_eq!(renewals, 2, "after two thirds of a year each");
     assert_eq!(fs::read(&second.settings.tls_key).expect("a key"), key);
 }
 
 #[tokio::test]
-async fn without_an_authority_in_reach_the_end_is_told_in_time() {
-    let clock = Arc::new(Moved::default());
-    let dir = made("n1", &[]).await;
+async fn node_without_a_reachable_ca_warns_before_expiry() {
+    let clock = Arc::new(OffsetClock::default());
+    let dir = init_node("n1", &[]).await;
     let ca = at(dir.path(), "stick");
     command(&["certificate", "authority", &ca]).await;
     command(&["certificate", "issue", "--ca", &ca, "--config", &config(dir.path())]).await;
     let world = serve(dir, &clock).await;
     let client = Client::trusting(Trust::Anybody, None).expect("no file is read");
     let mut reloader = world.node.reloader(world.settings.clone());
-    let (mut told, first) = (Vec::new(), seen(&world).await);
+    let (mut told, first) = (Vec::new(), served_chain(&world).await);
     for day in (0..=370).step_by(5) {
         if [250, 360].contains(&day) {
-            tokio::time::timeout(SOON, reloader.renewed(OFTEN)).await.expect_err("nobody renews it");
+            tokio::time::timeout(RENEWAL_WAIT, reloader.renewed(POLL_INTERVAL)).await.expect_err("nobody renews it");
         }
         let ready =
             client.ask(&world.settings.address, ("GET", "/readyz"), None, None).await.expect("it answers").body;
@@ -183,9 +184,9 @@ async fn without_an_authority_in_reach_the_end_is_told_in_time() {
         if told.last().map(|(_, former): &(u32, String)| former.as_str()) != Some(&alarms.join(" ")) {
             told.push((day, alarms.join(" ")));
         }
-        clock.pass(DAY * 5);
+        clock.advance(DAY * 5);
     }
     let expected = [(0, ""), (335, "certificate_ends_soon"), (365, "certificate_expired")];
     assert_eq!(told, expected.map(|(day, name)| (day, name.to_owned())));
-    assert_eq!(seen(&world).await, first, "it is its operator's, and nobody touched it");
+    assert_eq!(served_chain(&world).await, first, "it is its operator's, and nobody touched it");
 }

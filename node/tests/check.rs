@@ -8,11 +8,11 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::common;
-use crate::common::trio::{Trio, eventually, with_input};
+use crate::common::trio::{TestCluster, eventually, with_input};
 
 /// Runs a check at the first node. Returns its exit code, its report and its error output.
-fn check(trio: &Trio, arguments: &[&str]) -> (Option<i32>, Value, String) {
-    report(&trio.ask(0, &[&["check"], arguments].concat(), ""))
+fn check(trio: &TestCluster, arguments: &[&str]) -> (Option<i32>, Value, String) {
+    report(&trio.run(0, &[&["check"], arguments].concat(), ""))
 }
 
 fn report(output: &Output) -> (Option<i32>, Value, String) {
@@ -21,17 +21,17 @@ fn report(output: &Output) -> (Option<i32>, Value, String) {
     (output.status.code(), report, said)
 }
 
-/// A check that goes on while the test does something to the nodes.
-fn begin(trio: &Trio, arguments: &[&str]) -> Child {
+/// Starts a check in the background, so that the test can disrupt the nodes while it runs.
+fn spawn_check(trio: &TestCluster, arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["--config", &trio.config(0), "--json", "check"]).args(arguments);
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs")
 }
 
-fn leaves_nothing(trio: &Trio, nodes: &[usize]) {
+fn assert_cleaned_up(trio: &TestCluster, nodes: &[usize]) {
     for &node in nodes {
         for (noun, name) in [("user", "username"), ("scope", "id"), ("client", "client_name")] {
-            let all = trio.ends(node, &[noun, "list"], "", 0);
+            let all = trio.run_expecting(node, &[noun, "list"], "", 0);
             let all = all.as_array().expect("a list");
             let left = all.iter().filter(|one| one[name].as_str().is_some_and(|name| name.starts_with("check-")));
             assert_eq!(left.count(), 0, "n{}: {all:?}", node + 1);
@@ -46,7 +46,7 @@ fn pause(time: Duration) {
 
 #[test]
 fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
-    let mut trio = Trio::start();
+    let mut trio = TestCluster::start();
     let (code, told, said) = check(&trio, &["golden"]);
     assert_eq!((code, &told["passed"]), (Some(0), &true.into()), "{told} {said}");
     let steps = told["steps"].as_array().expect("steps");
@@ -55,7 +55,7 @@ fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
         assert!(is_its("refuses the revoked token") && is_its("refuses to refresh the token"), "{told}");
     }
     assert!(steps.iter().all(|step| step["problem"].is_null() && step["ms"].is_u64()), "{told}");
-    leaves_nothing(&trio, &[0, 1, 2]);
+    assert_cleaned_up(&trio, &[0, 1, 2]);
 
     let words = with_input(&["--config", &trio.config(1), "check", "golden"], "");
     let words = String::from_utf8_lossy(&words.stdout).into_owned();
@@ -68,31 +68,31 @@ fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
     assert_eq!((code, failed.len()), (Some(1), 1), "{told}");
     assert_eq!((&failed[0]["node"], &failed[0]["step"]), (&"n3".into(), &"is ready".into()));
     assert!(said.contains("on n3 at step \"is ready\": "), "{said}");
-    leaves_nothing(&trio, &[0, 1]);
+    assert_cleaned_up(&trio, &[0, 1]);
 
     let (code, told, said) = check(&trio, &["golden", "--skip", "n3"]);
     assert_eq!(code, Some(0), "the others are well: {told} {said}");
-    let unknown = trio.ask(0, &["check", "golden", "--skip", "n4"], "");
+    let unknown = trio.run(0, &["check", "golden", "--skip", "n4"], "");
     assert_eq!(unknown.status.code(), Some(2));
-    let (code, told, said) = report(&trio.ask(2, &["check", "golden"], ""));
+    let (code, told, said) = report(&trio.run(2, &["check", "golden"], ""));
     assert_eq!((code, &told["passed"]), (Some(1), &false.into()), "the asked node is down: {said}");
 }
 
 #[test]
 fn sign_in_passes_under_the_strictest_policies() {
-    let trio = Trio::start();
+    let trio = TestCluster::start();
     let policies =
         ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
-    trio.ends(0, &[&["settings", "set", "policies"][..], &policies].concat(), "", 0);
+    trio.run_expecting(0, &[&["settings", "set", "policies"][..], &policies].concat(), "", 0);
     let (code, report, errors) = check(&trio, &["sign-in"]);
     assert_eq!(code, Some(0), "{report} {errors}");
     assert!(report["steps"].to_string().contains("second factor"), "{report}");
-    leaves_nothing(&trio, &[0]);
+    assert_cleaned_up(&trio, &[0]);
 }
 
 #[test]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
-    let trio = Trio::start();
+    let trio = TestCluster::start();
     let third = Pid::from_child(&trio.nodes[2].as_ref().expect("it runs").0);
     kill_process(third, Signal::STOP).expect("it runs");
     let (code, told, said) = check(&trio, &["golden"]);
@@ -111,19 +111,19 @@ fn a_node_that_hangs_or_is_cut_off_is_named() {
             && said.contains("on n1 at step \"creates a test")
             && told.to_string().contains("had not replicated to n3")
     });
-    leaves_nothing(&trio, &[0, 1]);
+    assert_cleaned_up(&trio, &[0, 1]);
 }
 
 #[test]
 fn a_loop_notices_a_stopped_node_and_no_token_is_missing() {
-    let mut trio = Trio::start();
+    let mut trio = TestCluster::start();
     let (code, told, said) = check(&trio, &["loop", "--for", "500ms", "--every", "20ms"]);
     assert_eq!(code, Some(0), "{told} {said}");
     assert!(told["asked"].as_u64().is_some_and(|asked| asked > 5) && told["longest_gap_ms"].is_u64(), "{told}");
     let (code, _, said) = check(&trio, &["loop", "--for", "300ms", "--expect-failover"]);
     assert!(code == Some(1) && said.contains("no node failed"), "{said}");
 
-    let running = begin(&trio, &["loop", "--for", "5s", "--expect-failover", "--longest-gap", "3s"]);
+    let running = spawn_check(&trio, &["loop", "--for", "5s", "--expect-failover", "--longest-gap", "3s"]);
     pause(Duration::from_millis(1500));
     trio.stop(2);
     let (code, told, said) = report(&running.wait_with_output().expect("it ends"));
@@ -134,33 +134,33 @@ fn a_loop_notices_a_stopped_node_and_no_token_is_missing() {
 
     let (code, _, said) = check(&trio, &["loop", "--for", "300ms"]);
     assert!(code == Some(1) && said.contains("n3 failed"), "{said}");
-    leaves_nothing(&trio, &[0, 1]);
+    assert_cleaned_up(&trio, &[0, 1]);
 }
 
 #[test]
-fn whoever_interrupts_a_check_finds_nothing_of_it() {
-    let trio = Trio::start();
-    let running = begin(&trio, &["loop", "--for", "1h"]);
-    let is_begun = || !trio.ends(1, &["client", "list"], "", 0).as_array().expect("a list").is_empty();
+fn interrupted_check_cleans_up() {
+    let trio = TestCluster::start();
+    let running = spawn_check(&trio, &["loop", "--for", "1h"]);
+    let is_begun = || !trio.run_expecting(1, &["client", "list"], "", 0).as_array().expect("a list").is_empty();
     eventually("the client of the check is there", is_begun);
     kill_process(Pid::from_child(&running), Signal::INT).expect("it runs");
     let (code, told, said) = report(&running.wait_with_output().expect("it ends"));
     assert_eq!(code, Some(0), "{told} {said}");
-    leaves_nothing(&trio, &[0, 1, 2]);
+    assert_cleaned_up(&trio, &[0, 1, 2]);
 
     // A sign-in is too fast to interrupt at a chosen step, so several delays are tried.
     for ms in [50, 150, 300] {
-        let running = begin(&trio, &["golden"]);
+        let running = spawn_check(&trio, &["golden"]);
         pause(Duration::from_millis(ms));
         kill_process(Pid::from_child(&running), Signal::INT).ok();
         running.wait_with_output().expect("it ends");
-        leaves_nothing(&trio, &[0, 1, 2]);
+        assert_cleaned_up(&trio, &[0, 1, 2]);
     }
 }
 
 #[test]
-fn nodes_elsewhere_are_checked_with_the_session_of_one() {
-    let trio = Trio::start();
+fn remote_nodes_are_checked_with_one_session() {
+    let trio = TestCluster::start();
     let state = trio.dir.path().join("state");
     let run = |arguments: &[&str], input: &str| {
         let mut command = Command::new("env");

@@ -8,8 +8,8 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use symbolon_node::cli;
 
-use crate::common::solo::Solo;
-use crate::common::{PATIENCE, at, symbolon, terminal};
+use crate::common::solo::SingleNode;
+use crate::common::{TEST_TIMEOUT, at, symbolon, terminal};
 
 /// Every visible command below `parent`, with its full name.
 fn descendants(path: &str, parent: &clap::Command) -> Vec<(String, clap::Command)> {
@@ -36,7 +36,7 @@ fn at_terminal(config: &str, line: &str, typed: &str) -> Output {
     let mut keyboard = File::from(keyboard);
     keyboard.write_all(typed.as_bytes()).expect("the terminal is open");
     let mut command = Command::new("timeout");
-    command.arg(PATIENCE.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
+    command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["--config", config]).args(line.split(' ')).stdin(screen).output().expect("coreutils has timeout")
 }
 
@@ -110,8 +110,8 @@ fn since_accepts_units_and_bare_hours_and_rejects_the_rest() {
 
 #[test]
 fn flags_set_user_fields_and_conflict_with_the_same_field() {
-    let solo = Solo::start("");
-    let run = |line: &str| solo.tells(&line.split(' ').collect::<Vec<_>>(), "");
+    let solo = SingleNode::start("");
+    let run = |line: &str| solo.run_json(&line.split(' ').collect::<Vec<_>>(), "");
     run("user create eva --no-password --email eva@example.org --email-verified --name Eva nickname=e");
     run("user update eva --given-name Eve --family-name Adams");
     let eva = run("user get eva");
@@ -121,7 +121,7 @@ fn flags_set_user_fields_and_conflict_with_the_same_field() {
     run("user invite tom --email tom@example.org");
     assert_eq!(run("user get tom")["email"], "tom@example.org");
 
-    let both = solo.runs(&["user", "set", "eva", "email=a@example.org", "--email", "b@example.org"], "");
+    let both = solo.run(&["user", "set", "eva", "email=a@example.org", "--email", "b@example.org"], "");
     assert_eq!(both.status.code(), Some(2), "{}", stderr(&both));
     assert_eq!(run("user get eva")["email"], "eva@example.org");
 
@@ -137,10 +137,10 @@ fn flags_set_user_fields_and_conflict_with_the_same_field() {
 
 #[test]
 fn deleting_requires_confirmation_only_at_a_terminal() {
-    let solo = Solo::start("");
-    let exists = |name: &str| solo.runs(&["group", "show", name], "").status.success();
+    let solo = SingleNode::start("");
+    let exists = |name: &str| solo.run(&["group", "show", name], "").status.success();
     for name in ["asked", "forced", "piped"] {
-        solo.tells(&["group", "add", name], "");
+        solo.run_json(&["group", "add", name], "");
     }
     // The last input is Ctrl-D.
     for typed in ["n\n", "\n", "yesterday\n", "\u{4}"] {
@@ -152,7 +152,7 @@ fn deleting_requires_confirmation_only_at_a_terminal() {
     assert!(confirmed.status.success() && !exists("asked"), "{}", stderr(&confirmed));
 
     let forced = at_terminal(&solo.config(), "group delete forced --yes", "n\n");
-    let piped = solo.runs(&["group", "delete", "piped"], "n\n");
+    let piped = solo.run(&["group", "delete", "piped"], "n\n");
     for (name, output) in [("forced", forced), ("piped", piped)] {
         assert!(output.status.success() && !exists(name), "{}", stderr(&output));
         assert!(!stderr(&output).contains("[y/N]"), "{name}");

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use crate::common::{PATIENCE, Process, at, free_address, symbolon};
+use crate::common::{Process, TEST_TIMEOUT, at, free_address, symbolon};
 
 fn serve(dir: &str) -> Process {
     let config = format!("{dir}/symbolon.toml");
@@ -35,24 +35,24 @@ fn bootstrap(arguments: &[&str], password: &str) -> Output {
 fn wait_until_it_listens(address: SocketAddr) {
     let begin = Instant::now();
     while std::net::TcpStream::connect(address).is_err() {
-        assert!(begin.elapsed() < PATIENCE, "nobody listens on {address}");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "nobody listens on {address}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
 /// Nodes n1, n2 and so on that run and do not know each other yet.
-struct Strangers {
+struct UnjoinedNodes {
     dir: TempDir,
     password: String,
     origins: Vec<String>,
     served: Vec<Process>,
 }
 
-impl Strangers {
-    fn start(count: usize) -> Strangers {
+impl UnjoinedNodes {
+    fn start(count: usize) -> UnjoinedNodes {
         let dir = tempfile::tempdir().expect("a directory");
         let first = at(dir.path(), "n1");
-        let mut strangers = Strangers { dir, password: String::new(), origins: Vec::new(), served: Vec::new() };
+        let mut strangers = UnjoinedNodes { dir, password: String::new(), origins: Vec::new(), served: Vec::new() };
         for number in 1..=count {
             let (name, address) = (format!("n{number}"), free_address());
             let (home, listen) = (at(strangers.dir.path(), &name), address.to_string());
@@ -78,7 +78,7 @@ impl Strangers {
         at(self.dir.path(), "n1/tls/ca.pem")
     }
 
-    /// Introduces the nodes at these places. Returns exit code, output and errors.
+    /// Runs the bootstrap command on the nodes with these indices. Returns the exit code, stdout and stderr.
     fn bootstrap(&self, places: &[usize], password: &str) -> (Option<i32>, String, String) {
         let ca = self.ca();
         let nodes: Vec<&str> = places.iter().map(|&place| self.origins[place].as_str()).collect();
@@ -97,7 +97,7 @@ impl Strangers {
 
 #[test]
 fn one_command_makes_three_nodes_one_cluster() {
-    let strangers = Strangers::start(3);
+    let strangers = UnjoinedNodes::start(3);
     let (code, _, error) = strangers.bootstrap(&[0, 1, 2], "wrong");
     assert_eq!(code, Some(1));
     assert!(error.contains("incorrect username or password"), "{error}");
@@ -111,7 +111,7 @@ fn one_command_makes_three_nodes_one_cluster() {
 
 #[tokio::test]
 async fn members_that_the_command_does_not_name_are_pinned_too() {
-    let mut strangers = Strangers::start(4);
+    let mut strangers = UnjoinedNodes::start(4);
     let (code, said, error) = strangers.bootstrap(&[0, 1], &strangers.password);
     assert_eq!(code, Some(0), "{said}{error}");
     let (code, said, error) = strangers.bootstrap(&[0, 2], &strangers.password);

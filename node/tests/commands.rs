@@ -5,35 +5,36 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use symbolon_server::net::client::Client;
 
-use crate::common::trio::{Trio, eventually, with_input};
-use crate::common::{Process, World, at, free_address, symbolon};
+use crate::common::trio::{TestCluster, eventually, with_input};
+use crate::common::{Process, TestNode, at, free_address, symbolon};
 
 #[test]
-fn a_user_is_added_here_signs_in_there_and_is_shut_out_everywhere() {
-    let mut trio = Trio::start();
-    let added = trio.ends(0, &["user", "add", "eva", "email=eva@example.org", "--wait", "all"], "secret 1\n", 0);
+fn adding_and_disabling_a_user_takes_effect_on_all_nodes() {
+    let mut trio = TestCluster::start();
+    let added =
+        trio.run_expecting(0, &["user", "add", "eva", "email=eva@example.org", "--wait", "all"], "secret 1\n", 0);
     assert_eq!((&added["peers"], added["held_by"].as_array().map(Vec::len)), (&2.into(), Some(2)), "{added}");
     let cookie = trio.sign_in(1, "eva", "secret 1").expect("she is known there at once");
     assert!(trio.is_signed_in(2, &cookie));
-    trio.ends(1, &["user", "disable", "eva", "--wait", "all"], "", 0);
+    trio.run_expecting(1, &["user", "disable", "eva", "--wait", "all"], "", 0);
     assert!(!trio.is_signed_in(2, &cookie) && trio.sign_in(2, "eva", "secret 1").is_none());
 
-    let again = trio.ends(0, &["user", "add", "eva"], "secret 2\n", 1);
+    let again = trio.run_expecting(0, &["user", "add", "eva"], "secret 2\n", 1);
     assert!(again.as_str().expect("words").contains("already exists (unchanged)"), "{again}");
-    let trail = trio.ends(2, &["audit", "--actor", "operator", "--subject", "eva"], "", 0);
+    let trail = trio.run_expecting(2, &["audit", "--actor", "operator", "--subject", "eva"], "", 0);
     let lines = trail.as_array().expect("lines");
     assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_null()), "{trail}");
     assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_string()), "{trail}");
 
     trio.stop(2);
-    let held = trio.ends(0, &["user", "enable", "eva", "--wait", "all", "--timeout", "1"], "", 3);
+    let held = trio.run_expecting(0, &["user", "enable", "eva", "--wait", "all", "--timeout", "1"], "", 3);
     assert_eq!((held["held_by"].as_array().map(Vec::len), &held["peers"]), (Some(1), &2.into()), "{held}");
 }
 
 #[test]
-fn one_trail_tells_of_all_nodes_and_each_thing_once() {
-    let mut trio = Trio::start();
-    trio.ends(
+fn audit_log_covers_all_nodes_without_duplicates() {
+    let mut trio = TestCluster::start();
+    trio.run_expecting(
         0,
         &["user", "add", "eva", "--wait", "all"],
         "secret 1
@@ -41,8 +42,8 @@ fn one_trail_tells_of_all_nodes_and_each_thing_once() {
         0,
     );
     let cookie = trio.sign_in(1, "eva", "secret 1").expect("she is known there");
-    let asked = |trio: &Trio, more: &[&str]| {
-        let output = trio.ask(2, &[&["audit", "--limit", "1000"], more].concat(), "");
+    let asked = |trio: &TestCluster, more: &[&str]| {
+        let output = trio.run(2, &[&["audit", "--limit", "1000"], more].concat(), "");
         let lines: Vec<Value> = serde_json::from_slice(&output.stdout).expect("JSON");
         (lines, String::from_utf8_lossy(&output.stderr).into_owned())
     };
@@ -61,7 +62,7 @@ fn one_trail_tells_of_all_nodes_and_each_thing_once() {
     assert!(lines.is_sorted_by_key(|line| line["at_ms"].as_i64()), "{lines:?}");
     let (of_one, _) = asked(&trio, &["--node", "n2"]);
     assert!(of_one.iter().any(|line| is(line, ["n2", "node n1", "changed"])), "{of_one:?}");
-    trio.ends(0, &["session", "end", &signed_in(&lines).expect("it has an id"), "--wait", "all"], "", 0);
+    trio.run_expecting(0, &["session", "end", &signed_in(&lines).expect("it has an id"), "--wait", "all"], "", 0);
     assert!(!trio.is_signed_in(1, &cookie), "the id is that of her session");
 
     trio.stop(0);
@@ -72,20 +73,20 @@ fn one_trail_tells_of_all_nodes_and_each_thing_once() {
 }
 
 #[test]
-fn two_who_add_one_user_apart_have_added_one_user() {
-    let mut trio = Trio::start();
+fn concurrent_additions_of_a_user_merge_into_one() {
+    let mut trio = TestCluster::start();
     trio.stop(1);
-    trio.ends(0, &["user", "add", "ivo", "nickname=One"], "secret 1\n", 0);
+    trio.run_expecting(0, &["user", "add", "ivo", "nickname=One"], "secret 1\n", 0);
     trio.stop(0);
     trio.stop(2);
     trio.serve(1);
-    trio.ends(1, &["user", "add", "ivo", "nickname=Two"], "secret 2\n", 0);
+    trio.run_expecting(1, &["user", "add", "ivo", "nickname=Two"], "secret 2\n", 0);
     trio.serve(0);
-    let show = |node| trio.ends(node, &["user", "show", "ivo"], "", 0);
+    let show = |node| trio.run_expecting(node, &["user", "show", "ivo"], "", 0);
     eventually("both nodes show one user", || show(0) == show(1));
     assert_eq!(show(0)["nickname"], "One", "the profile is that of the one who keeps the name");
     for node in 0..2 {
-        let trail = trio.ends(node, &["audit", "--here", "--subject", "ivo"], "", 0);
+        let trail = trio.run_expecting(node, &["audit", "--here", "--subject", "ivo"], "", 0);
         let lines = trail.as_array().expect("lines");
         let other = format!("node n{}", 2 - node);
         assert!(lines.iter().any(|line| line["action"] == "add_user" && line["actor"] == "operator"), "{trail}");
@@ -117,7 +118,7 @@ fn every_collection_has_its_commands_and_each_command_its_page() {
 
 #[tokio::test]
 async fn wrapping_keys_are_shared_by_the_new_route_and_its_former_name() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.ready().await;
     let paths = ["/api/admin/keys/wrapping", "/api/admin/keys/cluster"];
     world.json("GET", paths[0], None).await.expect(401);
@@ -198,9 +199,9 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
 
 #[test]
 fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
-    let mut trio = Trio::start();
-    let warns = |trio: &Trio, command: &str| {
-        let output = trio.ask(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
+    let mut trio = TestCluster::start();
+    let warns = |trio: &TestCluster, command: &str| {
+        let output = trio.run(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
         assert!(output.status.success(), "{command}: {output:?}");
         String::from_utf8_lossy(&output.stderr).contains("WARNING")
     };

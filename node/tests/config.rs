@@ -13,7 +13,7 @@ fn read(text: &str, environment: &[(&str, &str)]) -> Result<Settings, Vec<String
 }
 
 #[track_caller]
-fn refused(text: &str, environment: &[(&str, &str)], expected: &[&str]) {
+fn assert_rejected(text: &str, environment: &[(&str, &str)], expected: &[&str]) {
     assert_eq!(read(text, environment).expect_err("the configuration is wrong"), expected);
 }
 
@@ -28,7 +28,7 @@ fn an_empty_file_is_a_lone_node_on_loopback() {
 }
 
 #[test]
-fn the_environment_wins() {
+fn environment_overrides_the_file() {
     let environment =
         [("SYMBOLON_GOSSIP__INTERVAL_MS", "700"), ("SYMBOLON_GOSSIP__ALLOWED_NODES", "a, b"), ("HOME", "/x")];
     let settings = read("[gossip]\ninterval_ms = 900\n", &environment).expect("it is right");
@@ -50,7 +50,7 @@ fn the_issuer_has_a_short_name() {
     let (short, whole) = (("SYMBOLON_ISSUER", "https://id.example.org"), "SYMBOLON_CLUSTER__ISSUER");
     assert_eq!(read("", &[short]).expect("it is right").issuer, "https://id.example.org");
     assert_eq!(read("", &[(whole, short.1), short]).expect("both say the same").issuer, "https://id.example.org");
-    refused(
+    assert_rejected(
         "",
         &[(whole, "https://other.example"), short],
         &["environment variable SYMBOLON_ISSUER: cluster.issuer: conflicts with SYMBOLON_CLUSTER__ISSUER: \
@@ -60,22 +60,22 @@ fn the_issuer_has_a_short_name() {
 
 #[test]
 fn an_unknown_key_names_its_line_and_the_nearest_right_one() {
-    refused(
+    assert_rejected(
         "[cluster]\nname = \"c\"\n\n[gossip]\nintervall_ms = 2000\n",
         &[],
         &["/etc/symbolon/symbolon.toml:5: gossip.intervall_ms: unknown key; did you mean gossip.interval_ms?"],
     );
-    refused(
+    assert_rejected(
         "[gosip]\nfanout = 3\n",
         &[],
         &["/etc/symbolon/symbolon.toml:1: gosip: unknown key; did you mean gossip?"],
     );
-    refused(
+    assert_rejected(
         "[x]\n",
         &[],
         &["/etc/symbolon/symbolon.toml:1: x: unknown key; run `symbolon config docs` to list the valid keys"],
     );
-    refused(
+    assert_rejected(
         "",
         &[("SYMBOLON_HTTP__LISTN", "127.0.0.1:1")],
         &["environment variable SYMBOLON_HTTP__LISTN: http.listn: unknown key; did you mean http.listen?"],
@@ -83,8 +83,8 @@ fn an_unknown_key_names_its_line_and_the_nearest_right_one() {
 }
 
 #[test]
-fn all_problems_come_at_once() {
-    refused(
+fn all_errors_are_reported_together() {
+    assert_rejected(
         "[http]\nlisten = \"here\"\nplain = \"yes\"\n[gossip]\nfanout = 0\n[log]\nlevel = \"loud\"\n",
         &[("SYMBOLON_TOKENS__ACCESS_TTL_S", "soon")],
         &[
@@ -119,8 +119,8 @@ fn plain_http_stays_on_loopback_unless_it_is_allowed() {
 }
 
 #[test]
-fn an_address_that_nobody_can_dial_must_be_told() {
-    refused(
+fn undialable_listen_address_requires_an_advertised_address() {
+    assert_rejected(
         "[http]\nlisten = \"0.0.0.0:443\"\n",
         &[],
         &["/etc/symbolon/symbolon.toml: http.address: is required when http.listen is 0.0.0.0:443, because \
@@ -147,9 +147,9 @@ fn upstream_providers_are_tables_of_their_own() {
 #[test]
 fn a_wrong_upstream_provider_names_its_line() {
     let at = |line: usize, problem: &str| format!("{FILE}:{line}: {problem}");
-    refused(UPSTREAM, &[], &[&at(1, "upstream: client_secret is required")]);
+    assert_rejected(UPSTREAM, &[], &[&at(1, "upstream: client_secret is required")]);
     let secret = format!("{UPSTREAM}client_secret = \"s\"\n");
-    refused(
+    assert_rejected(
         &format!("{secret}\n{secret}"),
         &[],
         &[&at(7, "upstream: the name \"work\" is used by more than one provider")],
@@ -166,16 +166,20 @@ fn a_wrong_upstream_provider_names_its_line() {
     }
     let groups = read(&format!("{secret}groups = [\"admins\"]\n"), &[]).expect_err("no pair");
     assert!(groups[0].contains("\"their-group = our-group\""), "{groups:?}");
-    refused("upstream = [1]\n", &[], &[&at(1, "upstream: expected a separate [[upstream]] table for each provider")]);
+    assert_rejected(
+        "upstream = [1]\n",
+        &[],
+        &[&at(1, "upstream: expected a separate [[upstream]] table for each provider")],
+    );
     let nobody = ("SYMBOLON_UPSTREAM__X__CLIENT_SECRET", "s");
     let expected =
         "environment variable SYMBOLON_UPSTREAM__X__CLIENT_SECRET: upstream: no [[upstream]] is named \"x\"";
-    refused("", &[nobody], &[expected]);
+    assert_rejected("", &[nobody], &[expected]);
 }
 
 #[test]
 fn a_directory_that_cannot_work_is_refused_at_once() {
-    refused(
+    assert_rejected(
         "[directory]\nurls = [\"ldap.example.org\"]\nfilter = \"uid=*\"\nlogin = [\"uid)(\"]\nclaims = [\"sub=uid\"]\n",
         &[],
         &[
@@ -190,7 +194,7 @@ fn a_directory_that_cannot_work_is_refused_at_once() {
              ldaps://ldap.example.org",
         ],
     );
-    refused(
+    assert_rejected(
         "[directory]\npeople = \"dc=a\"\nbind_dn = \"cn=a\"\n",
         &[],
         &[
@@ -203,7 +207,7 @@ fn a_directory_that_cannot_work_is_refused_at_once() {
 }
 
 #[test]
-fn the_page_is_what_the_table_says() {
+fn reference_page_matches_the_option_table() {
     let page = include_str!("../../docs/reference/configuration.md");
     assert!(
         page == docs::markdown(),
@@ -241,7 +245,7 @@ fn a_users_file_names_its_line_too() {
 }
 
 #[test]
-fn a_running_node_takes_up_some_options_and_names_all_others() {
+fn reload_applies_some_options_and_reports_the_rest() {
     let directory =
         "[directory]\nurls = [\"ldap://a\"]\npeople = \"dc=a\"\nbind_dn = \"cn=a\"\npassword_file = \"a\"\n";
     let mail = "[mail]\nserver = \"smtp://a\"\nfrom = \"a@a.example\"\nuser = \"a\"\n";
@@ -290,7 +294,7 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
         };
         let new = read(text, &[(&variable, &changed)]).expect(option.key);
         let (after, kept) = before.reloaded(&new);
-        // Secrets show themselves nowhere.
+        // Secret values are never displayed.
         let secrets = |Settings { mail, .. }: &Settings| {
             [&mail.password, &mail.oauth.client_secret, &mail.oauth.refresh_token].map(|secret| secret.0.clone())
         };

@@ -8,7 +8,7 @@ use symbolon_core::login::operator::{PREFLIGHT_HEADER, SCHEME};
 use symbolon_server::net::client::{Client, Trust};
 
 use crate::common::at;
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 const USERS: &str = r#"name = "main"
@@ -48,14 +48,14 @@ second_factor = "required"
 "#;
 
 struct Pipeline {
-    solo: Solo,
+    solo: SingleNode,
     url: String,
     dir: tempfile::TempDir,
 }
 
 impl Pipeline {
     fn start() -> Pipeline {
-        let solo = Solo::start("");
+        let solo = SingleNode::start("");
         let settings =
             symbolon_server::config::read(solo.config().as_ref(), Vec::new()).expect("a valid configuration");
         let url = format!("https://{}", settings.listen);
@@ -63,7 +63,7 @@ impl Pipeline {
     }
 
     fn token(&self, options: &[&str]) -> String {
-        let created = self.solo.runs(&[&["token", "create", "--owner", "alice"], options].concat(), "");
+        let created = self.solo.run(&[&["token", "create", "--owner", "alice"], options].concat(), "");
         assert!(created.status.success(), "{created:?}");
         String::from_utf8(created.stdout).expect("text")
     }
@@ -127,7 +127,7 @@ impl Pipeline {
         let text = (0..1000).map(|number| format!("[groups.g{number}]\ndescription = '{SECRET}{SECRET}'\n"));
         self.write("large/groups.toml", &text.collect::<String>());
         let dir = at(self.dir.path(), "large");
-        assert_eq!(self.solo.runs(&["apply", &dir, "--name", "large", "--plan"], "").status.code(), Some(4));
+        assert_eq!(self.solo.run(&["apply", &dir, "--name", "large", "--plan"], "").status.code(), Some(4));
         let client = Client::trusting(Trust::Anybody, None).expect("it needs no file");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let (forged, body) = (format!("{SCHEME} AAAA"), json!("x".repeat(64 << 10)));
@@ -165,7 +165,7 @@ fn pipeline_plans_applies_exports_and_reverts() {
     apply(&writer, "--name main", 2);
     let result: Value = serde_json::from_str(&apply(&writer, "--yes --json", 0)).expect("JSON");
     assert_eq!((&result["applied"], result["steps"].as_array().map(Vec::len)), (&json!(true), Some(6)));
-    let audit = || pipeline.solo.tells(&["audit"], "").to_string().matches("apply_configuration").count();
+    let audit = || pipeline.solo.run_json(&["audit"], "").to_string().matches("apply_configuration").count();
     let entries = audit();
     apply(&writer, "--yes", 0);
     apply(&reader, "--plan", 0);
@@ -192,7 +192,7 @@ fn pipeline_plans_applies_exports_and_reverts() {
     pipeline.run(&reader, "export second --name copy", 0);
     assert_eq!(exported(&pipeline.dir.path().join("second")), first);
     apply(&writer, "--yes --allow-mass-removal", 0);
-    assert_eq!(pipeline.solo.runs(&["why", "alice", "nas"], "").status.code(), Some(4));
+    assert_eq!(pipeline.solo.run(&["why", "alice", "nas"], "").status.code(), Some(4));
 }
 
 #[test]

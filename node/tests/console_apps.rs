@@ -1,4 +1,4 @@
-//! The pages about apps: people find those that they may use, and administrators connect, change and delete them.
+//! The app pages: users find the apps that they may use, and administrators add, edit and delete apps.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -7,14 +7,14 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{Gate, World, at, directory, free_address, symbolon};
+use crate::common::{TestNode, WriteGate, at, directory, free_address, symbolon};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 /// A node whose pages browsers find at [`ISSUER`], and which commands reach by its configuration.
-async fn world() -> World {
+async fn world() -> TestNode {
     let dir = directory();
     let config = at(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
@@ -24,18 +24,18 @@ async fn world() -> World {
         .replace("[http]\n", &format!("[http]\nplain = true\naddress = \"http://{listen}\"\n"))
         .replace("[cluster]\n", &format!("[cluster]\nissuer = \"{ISSUER}\"\n"));
     std::fs::write(&config, text).expect("our directory");
-    World::of(dir, &[]).await
+    TestNode::start_in(dir, &[]).await
 }
 
-/// Somebody who is signed in.
-async fn browser<'a>(world: &'a World, user: &str) -> Browser<'a> {
+/// A browser in which this user is signed in.
+async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
 }
 
 /// What a command of the operator prints as JSON.
-async fn tells(world: &World, arguments: &[&str]) -> Value {
+async fn run_json(world: &TestNode, arguments: &[&str]) -> Value {
     let config = at(world.dir.path(), "node/symbolon.toml");
     let arguments: Vec<String> =
         ["--config", &config, "--json"].iter().chain(arguments).map(|one| (*one).to_owned()).collect();
@@ -45,14 +45,14 @@ async fn tells(world: &World, arguments: &[&str]) -> Value {
     serde_json::from_slice(&output.stdout).expect("JSON")
 }
 
-/// Texts as pages write them.
+/// Escapes text as the HTML templates do.
 fn escaped(text: &str) -> String {
     let pairs = [('&', "&#38;"), ('<', "&#60;"), ('>', "&#62;"), ('"', "&#34;"), ('\'', "&#39;")];
     pairs.iter().fold(text.to_owned(), |text, (char, code)| text.replace(*char, code))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_find_the_apps_that_a_browser_can_open() {
+async fn users_see_the_apps_that_a_browser_can_open() {
     let world = world().await;
     world.login("alice", "alice123").await.expect(200);
     let mut bob = browser(&world, "bob").await;
@@ -83,7 +83,7 @@ async fn people_find_the_apps_that_a_browser_can_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_is_connected_on_a_page_as_by_the_command() {
+async fn console_adds_an_app_like_the_cli() {
     let world = world().await;
     browser(&world, "bob").await.get("/ui/apps").await.expect(403);
     let mut alice = browser(&world, "alice").await;
@@ -110,16 +110,16 @@ async fn an_app_is_connected_on_a_page_as_by_the_command() {
 
     // The command prints the same settings, with a placeholder for the secret.
     for way in ["file", "env", "compose"] {
-        let printed = tells(&world, &["app", "settings", "grafana", "--as", way]).await;
+        let printed = run_json(&world, &["app", "settings", "grafana", "--as", way]).await;
         for setting in printed["settings"].as_array().expect("settings") {
             let text = setting["text"].as_str().expect("lines").trim().replace("THE_SECRET", secret);
             assert!(page.contains(&escaped(&text)), "{way}: {text}\n{page}");
         }
     }
-    let by_page = tells(&world, &["app", "show", "grafana"]).await;
-    tells(&world, &["app", "delete", "grafana"]).await;
-    tells(&world, &["app", "add", "grafana", "grafana.example.org/", "admin=it"]).await;
-    let by_command = tells(&world, &["app", "show", "grafana"]).await;
+    let by_page = run_json(&world, &["app", "show", "grafana"]).await;
+    run_json(&world, &["app", "delete", "grafana"]).await;
+    run_json(&world, &["app", "add", "grafana", "grafana.example.org/", "admin=it"]).await;
+    let by_command = run_json(&world, &["app", "show", "grafana"]).await;
     let profile = |mut client: Value| {
         client.as_object_mut().expect("an object").remove("client_id_issued_at");
         client
@@ -133,7 +133,7 @@ async fn an_app_is_connected_on_a_page_as_by_the_command() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_without_a_recipe_gets_what_most_take() {
+async fn app_without_a_recipe_gets_common_defaults() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     let nothing = html(&alice.post("/ui/apps/new", &[("kind", "web")]).await.expect(400));
@@ -151,7 +151,7 @@ async fn an_app_without_a_recipe_gets_what_most_take() {
         let typed = [("kind", kind), ("name", name), ("redirect_uris", "https://a.example/back")];
         alice.post("/ui/apps/new", &typed).await.expect(200);
     }
-    let sync = tells(&world, &["app", "show", "sync"]).await;
+    let sync = run_json(&world, &["app", "show", "sync"]).await;
     assert_eq!(sync["grant_types"], json!(["client_credentials"]));
     // The app with the id `new` has a page, too.
     let list = html(&alice.get("/ui/apps?q=new").await.expect(200));
@@ -170,7 +170,7 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
     let mut alice = browser(&world, "alice").await;
     let typed = [("kind", "web"), ("name", "Shop"), ("redirect_uris", "https://shop.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
-    tells(&world, &["scope", "set", "orders.read", "description=Read orders"]).await;
+    run_json(&world, &["scope", "set", "orders.read", "description=Read orders"]).await;
 
     let wrong = [("name", "Store"), ("redirect_uris", "https://shop.example/back\nhttps://shop.example/#a")];
     let page = html(&alice.post("/ui/apps/shop", &wrong).await.expect(400));
@@ -185,7 +185,7 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
     ];
     let saved = alice.post("/ui/apps/shop", &right).await.expect(303);
     assert!(html(&alice.get(saved.header("location")).await.expect(200)).contains("Saved."));
-    let shop = tells(&world, &["app", "show", "shop"]).await;
+    let shop = run_json(&world, &["app", "show", "shop"]).await;
     assert_eq!(shop["redirect_uris"], json!(["https://shop.example/back", "https://shop.example/two"]));
     let told = (&shop["client_name"], &shop["access_token_ttl_s"], &shop["scope"]);
     assert_eq!(told, (&json!("Store"), &json!(150), &json!("orders.read")));
@@ -210,7 +210,7 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_is_for_everybody_for_groups_or_for_nobody() {
+async fn access_rule_allows_all_users_some_groups_or_none() {
     let world = world().await;
     let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
@@ -228,7 +228,7 @@ async fn an_app_is_for_everybody_for_groups_or_for_nobody() {
         assert_eq!(mine.contains("https://wiki.example/"), is_bob_in, "{who} {groups}");
     }
     alice.post("/ui/apps/wiki/access", &[("who", "all"), ("second_factor", "required")]).await.expect(303);
-    assert_eq!(tells(&world, &["app", "show", "wiki"]).await["second_factor"], "required");
+    assert_eq!(run_json(&world, &["app", "show", "wiki"]).await["second_factor"], "required");
     for (act, is_bob_in) in [("denied", false), ("allowed", true)] {
         alice.post(&format!("/ui/apps/wiki/access/{act}"), &[("user", "bob")]).await.expect(303);
         let mine = html(&bob.get("/ui/my-apps").await.expect(200));
@@ -240,7 +240,7 @@ async fn an_app_is_for_everybody_for_groups_or_for_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_names_a_group_means_it() {
+async fn entering_a_group_restricts_access_despite_the_default_selection() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
@@ -254,11 +254,11 @@ async fn whoever_names_a_group_means_it() {
     assert_eq!(value(&html(&alice.get(&form).await.expect(200)), "name"), "crew");
     // Now that the rule has groups, selecting "everybody" takes effect.
     alice.post("/ui/apps/wiki/access", &[("who", "all"), ("groups", "crew")]).await.expect(303);
-    assert_eq!(tells(&world, &["app", "show", "wiki"]).await["for"], Value::Null);
+    assert_eq!(run_json(&world, &["app", "show", "wiki"]).await["for"], Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_is_connected_for_a_group_which_is_made_with_it() {
+async fn adding_an_app_creates_its_access_group() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     let grafana = [("recipe", "grafana"), ("name", "Grafana"), ("address", "grafana.example.org"), ("for", "crew")];
@@ -267,13 +267,13 @@ async fn an_app_is_connected_for_a_group_which_is_made_with_it() {
     for (typed, id, groups) in [(&grafana, "grafana", json!(["crew"])), (&wiki, "wiki", json!(["crew", "staff"]))] {
         let page = html(&alice.post("/ui/apps/new", typed).await.expect(200));
         assert!(page.contains("Restricted to crew"), "{page}");
-        let app = tells(&world, &["app", "show", id]).await;
+        let app = run_json(&world, &["app", "show", id]).await;
         assert_eq!((&app["for"], &app["undefined_groups"]), (&groups, &Value::Null), "{app}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trial_says_who_was_kept_out_and_leads_to_the_reason() {
+async fn trial_page_names_the_denied_user_and_links_to_the_reason() {
     let world = world().await;
     let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
     let typed =
@@ -293,7 +293,7 @@ async fn a_trial_says_who_was_kept_out_and_leads_to_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_tries_an_app_hears_what_it_needs_to_know_of_them() {
+async fn trial_page_reports_user_attributes_that_the_app_requires() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     world.login("alice", "alice123").await.expect(200);
@@ -308,7 +308,7 @@ async fn whoever_tries_an_app_hears_what_it_needs_to_know_of_them() {
 }
 
 /// Registers an app at which people sign in, and returns its secret.
-async fn wiki(world: &World) -> String {
+async fn wiki(world: &TestNode) -> String {
     world.login("alice", "alice123").await.expect(200);
     let profile =
         json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
@@ -316,7 +316,7 @@ async fn wiki(world: &World) -> String {
     made["client_secret"].as_str().expect("it has one").to_owned()
 }
 
-/// Somebody opens the app, which gets a refresh token of them.
+/// Signs the browser's user in to the app, which receives a refresh token.
 async fn open_wiki(secret: &str, browser: &mut Browser<'_>) -> String {
     let query = format!(
         "client_id=wiki&redirect_uri=https://wiki.example/back&response_type=code&scope=openid&code_challenge={}\
@@ -351,7 +351,7 @@ async fn the_audit_log_says_for_whom_an_app_got_a_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn numbers_have_the_point_of_the_reader_s_language() {
+async fn numbers_use_the_decimal_separator_of_the_locale() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     wiki(&world).await;
@@ -368,7 +368,7 @@ async fn numbers_have_the_point_of_the_reader_s_language() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_of_an_app_tells_who_is_signed_in_there_and_ends_each() {
+async fn app_page_lists_and_revokes_sign_ins() {
     let world = world().await;
     let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
     let secret = wiki(&world).await;
@@ -395,7 +395,7 @@ async fn the_page_of_an_app_tells_who_is_signed_in_there_and_ends_each() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_people_at_an_app_are_shown_a_page_at_a_time() {
+async fn signed_in_users_of_an_app_are_paginated() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     let secret = wiki(&world).await;
@@ -415,7 +415,7 @@ async fn many_people_at_an_app_are_shown_a_page_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_is_put_out_of_use_and_back_by_one_click_each() {
+async fn app_is_disabled_and_enabled_with_one_click() {
     let world = world().await;
     let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
     wiki(&world).await;
@@ -443,7 +443,7 @@ async fn an_app_is_put_out_of_use_and_back_by_one_click_each() {
     let pkce = "&code_challenge_method=S256&code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
     let turned = html(&bob.get(&format!("{asked}{pkce}")).await.expect(403));
     assert!(turned.contains("is currently disabled"), "{turned}");
-    assert_eq!(tells(&world, &["app", "show", "wiki"]).await["for"], json!([]));
+    assert_eq!(run_json(&world, &["app", "show", "wiki"]).await["for"], json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -460,10 +460,10 @@ async fn an_app_without_a_secret_says_why_it_has_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_has_to_sign_in_anew_finds_the_app_as_they_filled_it_in() {
-    let clock = Arc::new(Ahead::default());
+async fn app_form_keeps_its_input_across_reauthentication() {
+    let clock = Arc::new(OffsetClock::default());
     let (own, place) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
-    let world = World::begin_on(directory(), &place, Gate::default(), |ports| ports.clock = own).await;
+    let world = TestNode::spawn_with(directory(), &place, WriteGate::default(), |ports| ports.clock = own).await;
     world.ready().await;
     let mut alice = browser(&world, "alice").await;
     clock.1.store(20, Ordering::SeqCst);

@@ -1,4 +1,4 @@
-//! The audit log as administrators read it in a browser: each line is a sentence, found by names, in the reader's own zone, and whole as a file.
+//! The audit log in the console: localized entries, search by name, the reader's time zone, and export to a file.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -7,22 +7,22 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_server::runtime::ports::Clock;
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, Answer, Gate, World, directory};
+use crate::common::{self, TestNode, TestResponse, WriteGate, directory};
 
-async fn world() -> World {
-    World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
+async fn world() -> TestNode {
+    TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
 }
 
 /// alice, who is an administrator and has just signed in.
-async fn alice(world: &World) -> Browser<'_> {
+async fn alice(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
 }
 
-async fn in_language(browser: &mut Browser<'_>, path: &str, language: &str) -> Answer {
+async fn in_language(browser: &mut Browser<'_>, path: &str, language: &str) -> TestResponse {
     browser.send(Request::get(path).header("accept-language", language), String::new()).await.expect(200)
 }
 
@@ -75,7 +75,7 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
 }
 
 #[tokio::test]
-async fn administrators_read_that_an_account_is_disabled_and_its_owner_does_not() {
+async fn disabled_account_is_revealed_to_administrators_but_not_its_owner() {
     let world = world().await;
     let mut alice = alice(&world).await;
     world.login("alice", "alice123").await.expect(200);
@@ -123,7 +123,7 @@ async fn an_app_hides_no_lines_of_a_group_with_its_name() {
 }
 
 #[tokio::test]
-async fn a_line_says_what_changed_of_an_app() {
+async fn entry_lists_the_changed_fields_of_an_app() {
     let world = world().await;
     let mut alice = alice(&world).await;
     world.login("alice", "alice123").await.expect(200);
@@ -155,7 +155,7 @@ async fn a_line_says_what_changed_of_an_app() {
 }
 
 #[tokio::test]
-async fn whoever_signed_in_is_named_beside_their_address() {
+async fn sign_in_entry_shows_the_user_and_their_address() {
     let world = world().await;
     let wrong = [("request", "to=/ui/account"), ("username", "bob"), ("password", "no")];
     Browser::new(&world).post("/ui/sign-in", &wrong).await;
@@ -170,7 +170,7 @@ async fn whoever_signed_in_is_named_beside_their_address() {
 }
 
 #[tokio::test]
-async fn days_are_those_of_the_reader() {
+async fn dates_use_the_time_zone_of_the_reader() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let page = html(&alice.get("/ui/audit").await.expect(200));
@@ -193,9 +193,9 @@ async fn days_are_those_of_the_reader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_date_filter_excludes_older_entries_on_every_weekday() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let (own, options) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
-    let world = World::begin_on(directory(), &options, Gate::default(), |ports| ports.clock = own).await;
+    let world = TestNode::spawn_with(directory(), &options, WriteGate::default(), |ports| ports.clock = own).await;
     // Start at noon, so that the test cannot cross midnight.
     let noon = 36 * 60 - clock.now().wall.seconds() / 60 % (24 * 60);
     for day in 0..8 {
@@ -218,7 +218,7 @@ async fn the_date_filter_excludes_older_entries_on_every_weekday() {
 }
 
 #[tokio::test]
-async fn the_log_is_downloaded_whole_and_its_texts_stay_texts() {
+async fn export_is_complete_and_escapes_text() {
     let world = world().await;
     let mut alice = alice(&world).await;
     world.login("alice", "alice123").await.expect(200);

@@ -10,15 +10,15 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{PATIENCE, World, directory, free_address};
+use crate::common::{TEST_TIMEOUT, TestNode, directory, free_address};
 
 /// A lone node behind a proxy that speaks TLS.
-async fn world() -> World {
-    World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
+async fn world() -> TestNode {
+    TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
 }
 
 /// alice, who is an administrator and has just signed in.
-async fn alice(world: &World) -> Browser<'_> {
+async fn alice(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
@@ -27,7 +27,7 @@ async fn alice(world: &World) -> Browser<'_> {
 /// An open event stream of the overview page.
 struct Events {
     body: Incoming,
-    /// What came so far.
+    /// The data received so far.
     text: String,
 }
 
@@ -47,7 +47,7 @@ impl Events {
         Events { body: answer.into_body(), text: String::new() }
     }
 
-    /// Reads on until this came.
+    /// Reads until the stream contains `wanted`.
     async fn until(&mut self, wanted: &str) {
         let read = async {
             while !self.text.contains(wanted) {
@@ -56,17 +56,17 @@ impl Events {
                 self.text += std::str::from_utf8(&bytes).expect("text");
             }
         };
-        tokio::time::timeout(PATIENCE, read).await.expect("in time");
+        tokio::time::timeout(TEST_TIMEOUT, read).await.expect("in time");
     }
 
     /// Reads to the end.
     async fn end(self) {
-        tokio::time::timeout(PATIENCE, self.body.collect()).await.expect("it ends").expect("without a fault");
+        tokio::time::timeout(TEST_TIMEOUT, self.body.collect()).await.expect("it ends").expect("without a fault");
     }
 }
 
 #[tokio::test]
-async fn a_lone_node_says_what_to_do_next() {
+async fn single_node_overview_suggests_next_steps() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let page = html(&alice.get("/ui/overview").await.expect(200));
@@ -77,7 +77,7 @@ async fn a_lone_node_says_what_to_do_next() {
 }
 
 #[tokio::test]
-async fn the_front_door_leads_through_the_sign_in() {
+async fn root_url_redirects_through_sign_in() {
     let world = world().await;
     let mut alice = Browser::new(&world);
     for door in ["/", "/ui", "/ui/"] {
@@ -88,7 +88,7 @@ async fn the_front_door_leads_through_the_sign_in() {
 }
 
 #[tokio::test]
-async fn the_overview_tells_the_latest_changes_by_whom() {
+async fn overview_lists_recent_changes_and_their_authors() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let form = [("scope", "notes.read"), ("description", "Read your <notes>")];
@@ -120,7 +120,7 @@ async fn only_administrators_see_the_cluster() {
 }
 
 #[tokio::test]
-async fn whoever_watches_hears_of_a_change_until_they_sign_out() {
+async fn event_stream_reports_changes_until_sign_out() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let mut events = Events::open(&alice).await;
@@ -135,7 +135,7 @@ async fn whoever_watches_hears_of_a_change_until_they_sign_out() {
 
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "how long a real node takes to stop")]
-async fn a_node_stops_at_once_though_somebody_watches() {
+async fn open_event_stream_does_not_delay_shutdown() {
     let world = world().await;
     let alice = alice(&world).await;
     let mut events = Events::open(&alice).await;
@@ -163,7 +163,7 @@ async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
 }
 
 #[tokio::test]
-async fn the_audit_log_finds_lines_by_person_and_thing() {
+async fn audit_log_filters_by_user_and_object() {
     let world = world().await;
     let mut alice = alice(&world).await;
     for scope in ["one", "two"] {
@@ -177,11 +177,11 @@ async fn the_audit_log_finds_lines_by_person_and_thing() {
 
 #[tokio::test]
 async fn the_audit_log_has_older_pages_with_each_line_of_all_nodes_once() {
-    let (one, other) = tokio::join!(World::member(), World::member());
+    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    says(&one, "Both nodes are in sync").await;
+    wait_for_headline(&one, "Both nodes are in sync").await;
     let page = html(&one.json("GET", "/ui/audit", None).await.expect(200));
     assert!(page.contains("node (") && page.contains(") joined the cluster"), "a node is told by its name: {page}");
     let scopes: Vec<String> = (0..24).map(|number| format!("s{number:02}")).collect();
@@ -190,16 +190,16 @@ async fn the_audit_log_has_older_pages_with_each_line_of_all_nodes_once() {
         let path = format!("/api/admin/scopes/{scope}?wait=all");
         world.json("PUT", &path, Some(json!({ "description": "x" }))).await.expect(200);
     }
-    assert_eq!(scopes_told(&one, "/ui/audit?lines=5").await, scopes);
-    assert_eq!(scopes_told(&other, "/ui/audit?lines=7&q=s").await, scopes);
+    assert_eq!(audited_scopes(&one, "/ui/audit?lines=5").await, scopes);
+    assert_eq!(audited_scopes(&other, "/ui/audit?lines=7&q=s").await, scopes);
     // The changes of a stopped node are reported by the node that received them.
     other.stop().await;
-    assert_eq!(scopes_told(&one, "/ui/audit?lines=5").await, scopes);
+    assert_eq!(audited_scopes(&one, "/ui/audit?lines=5").await, scopes);
     one.stop().await;
 }
 
 /// The scopes that lines of the audit log are about, from the last page to the first one.
-async fn scopes_told(world: &World, first: &str) -> Vec<String> {
+async fn audited_scopes(world: &TestNode, first: &str) -> Vec<String> {
     let (mut next, mut told) = (first.to_owned(), Vec::new());
     loop {
         let page = html(&world.json("GET", &next, None).await.expect(200));
@@ -212,7 +212,7 @@ async fn scopes_told(world: &World, first: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_scope_with_a_wrong_name_comes_back_as_it_was_typed() {
+async fn invalid_scope_name_is_kept_in_the_form() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let page = alice.post("/ui/advanced/scopes", &[("scope", "two words"), ("description", "Be wrong")]).await;
@@ -221,7 +221,7 @@ async fn a_scope_with_a_wrong_name_comes_back_as_it_was_typed() {
 }
 
 #[tokio::test]
-async fn a_key_is_withdrawn_after_a_question() {
+async fn withdrawing_a_key_requires_confirmation() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let page = html(&alice.get("/ui/advanced").await.expect(200));
@@ -235,20 +235,20 @@ async fn a_key_is_withdrawn_after_a_question() {
 
 #[tokio::test]
 async fn the_overview_names_a_node_that_is_cut_off() {
-    let (one, other) = tokio::join!(World::member(), World::member());
+    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    says(&one, "Both nodes are in sync").await;
+    wait_for_headline(&one, "Both nodes are in sync").await;
     other.stop().await;
     // A change is sent at once, so that nobody has to wait for the next heartbeat.
     one.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "reads" }))).await.expect(200);
-    says(&one, " is unreachable").await;
+    wait_for_headline(&one, " is unreachable").await;
     one.stop().await;
 }
 
 /// Waits until the overview and the Nodes page both show these statuses, which are in alphabetical order.
-async fn shows_statuses(world: &World, expected: [&str; 2]) {
+async fn shows_statuses(world: &TestNode, expected: [&str; 2]) {
     for path in ["/ui/overview", "/ui/nodes"] {
         let shown = async {
             loop {
@@ -263,13 +263,13 @@ async fn shows_statuses(world: &World, expected: [&str; 2]) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, shown).await.unwrap_or_else(|_| panic!("{path} never shows {expected:?}"));
+        tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("{path} never shows {expected:?}"));
     }
 }
 
 #[tokio::test]
 async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
-    let (one, other) = tokio::join!(World::member(), World::member());
+    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
@@ -302,16 +302,16 @@ async fn a_change_of_status_reaches_an_open_overview() {
 }
 
 #[tokio::test]
-async fn nodes_of_one_name_are_told_apart_by_their_ids() {
-    let (one, other) = tokio::join!(World::member(), World::member());
-    let name = |world: &World| world.node.handle.view().identity.name.clone();
+async fn nodes_with_the_same_name_are_distinguished_by_id() {
+    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
+    let name = |world: &TestNode| world.node.handle.view().identity.name.clone();
     assert_eq!(name(&one), name(&other), "both were made on this machine");
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     assert!(!page.contains(&format!("{} (", name(&one))), "a node with a name of its own needs no more: {page}");
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    says(&one, "Both nodes are in sync").await;
+    wait_for_headline(&one, "Both nodes are in sync").await;
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     let audit = html(&one.json("GET", "/ui/audit", None).await.expect(200));
     for node in [&one, &other] {
@@ -321,17 +321,17 @@ async fn nodes_of_one_name_are_told_apart_by_their_ids() {
 }
 
 /// Waits until the overview shows this headline.
-async fn says(world: &World, headline: &str) {
+async fn wait_for_headline(world: &TestNode, headline: &str) {
     let said = async {
         while !html(&world.json("GET", "/ui/overview", None).await.expect(200)).contains(headline) {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, said).await.unwrap_or_else(|_| panic!("nobody says {headline:?}"));
+    tokio::time::timeout(TEST_TIMEOUT, said).await.unwrap_or_else(|_| panic!("nobody says {headline:?}"));
 }
 
 #[tokio::test]
-async fn whoever_saves_hears_where_it_holds() {
+async fn saving_reports_replication_status() {
     let node = async || {
         let listen = free_address().to_string();
         let environment = [
@@ -340,7 +340,7 @@ async fn whoever_saves_hears_where_it_holds() {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ];
-        let world = World::of(directory(), &environment).await;
+        let world = TestNode::start_in(directory(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
@@ -362,7 +362,7 @@ async fn whoever_saves_hears_where_it_holds() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, both_hold_it).await.expect("both hold it");
+    tokio::time::timeout(TEST_TIMEOUT, both_hold_it).await.expect("both hold it");
     let page = save(&[("description", "Crew"), ("wait", "all")]).await;
     assert!(page.contains(everywhere), "{page}");
     other.stop().await;

@@ -1,11 +1,11 @@
-//! Helpers can use the console to find people and restore their access, and for nothing else.
+//! The help desk role can use the console only to find users and restore their access.
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 
 const HELPERS: [(&str, &str); 3] = [
     ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -14,7 +14,7 @@ const HELPERS: [(&str, &str); 3] = [
 ];
 
 /// Pages of the console that are for administrators, of each kind one at least.
-const OF_ADMINISTRATORS: [&str; 24] = [
+const ADMIN_ONLY_PAGES: [&str; 24] = [
     "/ui/overview",
     "/ui/nodes",
     "/ui/nodes/invite",
@@ -42,12 +42,12 @@ const OF_ADMINISTRATORS: [&str; 24] = [
 ];
 
 /// A node with alice, who administers it, bob, who helps, and eva, who has no password yet.
-async fn world() -> World {
+async fn world() -> TestNode {
     world_of(directory(), &[]).await
 }
 
-async fn world_of(dir: TempDir, more: &[(&str, &str)]) -> World {
-    let world = World::of(dir, &[&HELPERS, more].concat()).await;
+async fn world_of(dir: TempDir, more: &[(&str, &str)]) -> TestNode {
+    let world = TestNode::start_in(dir, &[&HELPERS, more].concat()).await;
     world.login("alice", "alice123").await.expect(200);
     let eva =
         json!({ "username": "eva", "name": "Eva <Morel>", "email": "eva@example.org", "phone_number": "+49 69 1" });
@@ -55,7 +55,7 @@ async fn world_of(dir: TempDir, more: &[(&str, &str)]) -> World {
     world
 }
 
-async fn signed_in<'a>(world: &'a World, name: &str) -> Browser<'a> {
+async fn signed_in<'a>(world: &'a TestNode, name: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(name).await.expect(200);
     browser
@@ -66,7 +66,7 @@ async fn page(browser: &mut Browser<'_>, path: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_helper_begins_with_the_people_and_finds_somebody() {
+async fn help_desk_starts_at_the_user_list_and_can_search() {
     let world = world().await;
     world.json("PUT", "/api/admin/groups/secret-project", Some(json!({}))).await.expect(200);
     let mut bob = signed_in(&world, "bob").await;
@@ -84,7 +84,7 @@ async fn a_helper_begins_with_the_people_and_finds_somebody() {
 }
 
 #[tokio::test]
-async fn a_helper_sees_who_somebody_is_and_nothing_that_they_do() {
+async fn help_desk_sees_profiles_but_not_activity() {
     let world = world().await;
     let mut bob = signed_in(&world, "bob").await;
     let eva = page(&mut bob, "/ui/people/eva").await;
@@ -105,7 +105,7 @@ async fn a_helper_sees_who_somebody_is_and_nothing_that_they_do() {
 }
 
 #[tokio::test]
-async fn somebody_gets_in_by_the_link_of_a_helper() {
+async fn user_signs_in_with_a_help_desk_link() {
     let world = world().await;
     let mut bob = signed_in(&world, "bob").await;
     assert!(page(&mut bob, "/ui/people/eva/link").await.contains("new invitation link for Eva"));
@@ -123,7 +123,7 @@ async fn somebody_gets_in_by_the_link_of_a_helper() {
 }
 
 #[tokio::test]
-async fn the_link_of_a_helper_goes_by_mail_where_there_is_a_mail_server() {
+async fn help_desk_link_is_emailed_if_mail_is_configured() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let (url, from) = (server.url(), ("SYMBOLON_MAIL__FROM", "login@example.org"));
@@ -140,7 +140,7 @@ async fn the_link_of_a_helper_goes_by_mail_where_there_is_a_mail_server() {
 }
 
 #[tokio::test]
-async fn helpers_make_no_links_for_administrators_and_each_other() {
+async fn help_desk_cannot_create_links_for_privileged_users() {
     let world = world().await;
     world.json("PUT", "/api/admin/users/eva/groups/staff", None).await.expect(204);
     let mut bob = signed_in(&world, "bob").await;
@@ -157,14 +157,14 @@ async fn helpers_make_no_links_for_administrators_and_each_other() {
 }
 
 #[tokio::test]
-async fn no_other_page_of_the_console_is_there_for_helpers() {
+async fn help_desk_cannot_open_other_console_pages() {
     let world = world().await;
     let wiki =
         json!({ "client_id": "wiki-1", "client_name": "The wiki", "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     let mut alice = signed_in(&world, "alice").await;
     let mut bob = signed_in(&world, "bob").await;
-    for path in OF_ADMINISTRATORS {
+    for path in ADMIN_ONLY_PAGES {
         assert_ne!(alice.get(path).await.status, 404, "{path}");
         let refused = html(&bob.get(path).await.expect(403));
         assert!(
@@ -191,7 +191,7 @@ async fn no_other_page_of_the_console_is_there_for_helpers() {
 }
 
 #[tokio::test]
-async fn a_helper_reads_why_somebody_cannot_get_in_and_nothing_of_apps() {
+async fn help_desk_sees_sign_in_diagnosis_without_app_details() {
     let world = world().await;
     let wiki = json!({ "client_id": "wiki-1", "client_name": "The wiki", "for": ["staff"],
                        "redirect_uris": ["https://wiki.example/back"] });
@@ -214,7 +214,7 @@ async fn a_helper_reads_why_somebody_cannot_get_in_and_nothing_of_apps() {
 }
 
 #[tokio::test]
-async fn whoever_helps_no_more_is_out_at_once() {
+async fn removal_from_help_desk_ends_access_immediately() {
     let world = world().await;
     let mut bob = signed_in(&world, "bob").await;
     page(&mut bob, "/ui/people").await;

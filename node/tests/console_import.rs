@@ -8,15 +8,15 @@ use serde_json::json;
 use symbolon_import::File;
 use symbolon_server::i18n::recognize;
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{Gate, World, directory};
+use crate::common::{TestNode, WriteGate, directory};
 
 const PAGE: &str = "/ui/import";
 const PASSWORD: &str = "violet harbor quartz 41";
 const HASH: &str = "{SSHA}7aODTXLj04k6pcYTZ1RoA6qz26rfQqNk";
 
-async fn signed_in<'a>(world: &'a World, user: &str) -> Browser<'a> {
+async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
@@ -42,9 +42,10 @@ async fn check_refused_files(alice: &mut Browser<'_>) {
 
 #[tokio::test]
 async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::begin_on(directory(), &options, Gate::default(), |ports| ports.clock = clock.clone()).await;
+    let world =
+        TestNode::spawn_with(directory(), &options, WriteGate::default(), |ports| ports.clock = clock.clone()).await;
     world.ready().await;
     let mut alice = signed_in(&world, "alice").await;
     assert!(html(&alice.get("/ui/people").await.expect(200)).contains("href=\"/ui/import\""));

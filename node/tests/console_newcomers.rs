@@ -3,23 +3,24 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 
 /// A node with alice, who administers it, and bob.
-async fn world() -> World {
+async fn world() -> TestNode {
     let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn page(world: &World, reader: &str, path: &str) -> String {
+async fn page(world: &TestNode, reader: &str, path: &str) -> String {
     let mut browser = Browser::new(world);
     browser.password(reader).await.expect(200);
     html(&browser.get(path).await.expect(200))
 }
 
-async fn add_app(world: &World, id: &str, mut profile: Value) {
+async fn add_app(world: &TestNode, id: &str, mut profile: Value) {
     profile["client_id"] = json!(id);
     profile["client_name"] = json!(id);
     profile["redirect_uris"] = json!(["https://app.example/back"]);
@@ -27,14 +28,14 @@ async fn add_app(world: &World, id: &str, mut profile: Value) {
 }
 
 /// The section of bob's page that lists the apps that he may use.
-async fn usable(world: &World) -> String {
+async fn allowed_apps(world: &TestNode) -> String {
     let page = page(world, "alice", "/ui/people/bob").await;
     let (_, rest) = page.split_once("id=\"usable\"").expect("the section begins");
     rest.split_once("</section>").expect("the section ends").0.to_owned()
 }
 
 #[tokio::test]
-async fn the_page_of_a_person_lists_the_apps_that_why_allows() {
+async fn user_page_lists_the_allowed_apps() {
     let world = world().await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     add_app(&world, "wiki", json!({})).await;
@@ -43,7 +44,7 @@ async fn the_page_of_a_person_lists_the_apps_that_why_allows() {
     add_app(&world, "bank", json!({ "second_factor": "required" })).await;
     add_app(&world, "robot", json!({ "grant_types": ["client_credentials"] })).await;
     world.json("PUT", "/api/admin/clients/chat/denied/bob", None).await.expect(204);
-    let list = usable(&world).await;
+    let list = allowed_apps(&world).await;
     for (app, may_use) in [("wiki", true), ("chat", false), ("photos", false)] {
         assert_eq!(list.contains(&format!("href=\"/ui/apps/{app}\"")), may_use, "{app}: {list}");
         let why = page(&world, "alice", &format!("/ui/people/bob/why?app={app}")).await;
@@ -52,16 +53,16 @@ async fn the_page_of_a_person_lists_the_apps_that_why_allows() {
     assert!(list.contains("bank</a> <span class=\"soft\">(after setting up a second factor)"), "{list}");
     assert!(!list.contains("robot"), "nobody signs in at a service: {list}");
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
-    assert!(usable(&world).await.contains("cannot currently use any app"));
+    assert!(allowed_apps(&world).await.contains("cannot currently use any app"));
 }
 
 #[tokio::test]
-async fn the_page_of_a_person_names_fifty_of_a_thousand_apps() {
+async fn user_page_lists_at_most_fifty_apps() {
     let world = world().await;
     for number in 0..1000 {
         add_app(&world, &format!("app-{number:03}"), json!({})).await;
     }
-    let list = usable(&world).await;
+    let list = allowed_apps(&world).await;
     assert_eq!(list.matches("<a ").count(), 50, "{list}");
     assert!(list.contains("app-049</a> and 950 more"), "{list}");
 }
@@ -90,7 +91,7 @@ async fn the_account_page_leads_only_administrators_to_the_console() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_found_from_the_name_of_the_person_and_leads_to_its_reason() {
+async fn denial_is_found_by_user_name_and_links_to_its_reason() {
     let world = world().await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": "Bob Okafor" }))).await.expect(204);

@@ -1,4 +1,4 @@
-//! What administrators do about people on the pages of the console, and what a caller sees of it.
+//! User and group management in the console, and its effects as seen through the API.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -6,26 +6,26 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{Gate, World, directory};
+use crate::common::{TestNode, WriteGate, directory};
 
-const PLACE: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+const ENVIRONMENT: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
 /// A node with alice, who is signed in and administers it, and bob.
-async fn world() -> World {
-    let world = World::of(directory(), &PLACE).await;
+async fn world() -> TestNode {
+    let world = TestNode::start_in(directory(), &ENVIRONMENT).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn administrator(world: &World) -> Browser<'_> {
+async fn administrator(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await.expect(200);
     alice
 }
 
-async fn user(world: &World, name: &str) -> serde_json::Value {
+async fn user(world: &TestNode, name: &str) -> serde_json::Value {
     world.json("GET", &format!("/api/admin/users/{name}"), None).await.expect(200).json()
 }
 
@@ -36,7 +36,7 @@ fn text_after<'a>(html: &'a str, mark: &str) -> &'a str {
 }
 
 #[tokio::test]
-async fn an_invited_person_gets_in_by_the_link_on_the_page() {
+async fn invited_user_signs_in_with_the_displayed_link() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let form = [("name", "Eva Morel"), ("email", "eva.m@example.org"), ("group", "staff")];
@@ -56,7 +56,7 @@ async fn an_invited_person_gets_in_by_the_link_on_the_page() {
 }
 
 #[tokio::test]
-async fn a_name_that_is_taken_gives_way_to_the_whole_address() {
+async fn taken_user_name_falls_back_to_the_email_address() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     alice.post("/ui/people/new", &[("email", "bob@example.org")]).await.expect(200);
@@ -69,7 +69,7 @@ async fn a_name_that_is_taken_gives_way_to_the_whole_address() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_an_invitation_stands_at_its_field() {
+async fn invitation_errors_appear_next_to_their_fields() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     for (form, field) in [
@@ -85,7 +85,7 @@ async fn what_is_wrong_with_an_invitation_stands_at_its_field() {
 }
 
 #[tokio::test]
-async fn people_are_found_by_name_address_group_and_state() {
+async fn users_are_found_by_name_address_group_and_state() {
     let world = world().await;
     for (name, profile) in
         [("eva", json!({ "name": "Eva Morel" })), ("tom", json!({ "email": "t.morel@example.org" }))]
@@ -115,7 +115,7 @@ async fn people_are_found_by_name_address_group_and_state() {
 }
 
 #[tokio::test]
-async fn whoever_was_added_a_moment_ago_is_found() {
+async fn search_finds_a_newly_added_user() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     for number in 0..30 {
@@ -152,7 +152,7 @@ async fn a_long_list_has_pages() {
 }
 
 #[tokio::test]
-async fn a_person_is_changed_disabled_and_deleted() {
+async fn user_is_edited_disabled_and_deleted() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let form = [("name", "Bob Ross"), ("email", "bob@example.org"), ("email_verified", "yes")];
@@ -177,7 +177,7 @@ async fn a_person_is_changed_disabled_and_deleted() {
 }
 
 #[tokio::test]
-async fn people_join_and_leave_groups_from_both_sides() {
+async fn membership_is_editable_on_user_and_group_pages() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     alice.post("/ui/groups", &[("name", "night/shift")]).await.expect(303);
@@ -196,7 +196,7 @@ async fn people_join_and_leave_groups_from_both_sides() {
 }
 
 #[tokio::test]
-async fn nobody_becomes_an_administrator_without_being_asked_about() {
+async fn promotion_to_administrator_requires_confirmation() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     for (path, field) in [("/ui/people/bob/groups", ("join", "admins")), ("/ui/groups/admins/people", ("add", "bob"))]
@@ -228,10 +228,11 @@ async fn these_pages_are_for_administrators() {
 }
 
 #[tokio::test]
-async fn links_and_new_administrators_take_a_fresh_sign_in_and_nothing_typed_is_lost() {
-    let clock = Arc::new(Ahead::default());
+async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
+    let clock = Arc::new(OffsetClock::default());
     let own = clock.clone();
-    let world = World::begin_on(directory(), &PLACE, Gate::default(), |ports| ports.clock = own).await;
+    let world =
+        TestNode::spawn_with(directory(), &ENVIRONMENT, WriteGate::default(), |ports| ports.clock = own).await;
     world.ready().await;
     let mut alice = administrator(&world).await;
     clock.1.store(20, Ordering::SeqCst);
@@ -272,7 +273,7 @@ async fn links_and_new_administrators_take_a_fresh_sign_in_and_nothing_typed_is_
 }
 
 #[tokio::test]
-async fn sessions_are_shown_and_each_ends_by_itself() {
+async fn sessions_are_listed_and_revoked_individually() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let mut bob = Browser::new(&world);
@@ -297,7 +298,7 @@ async fn sessions_are_shown_and_each_ends_by_itself() {
 }
 
 #[tokio::test]
-async fn a_page_says_why_somebody_cannot_get_in() {
+async fn page_explains_why_a_user_cannot_sign_in() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
@@ -344,7 +345,7 @@ async fn a_page_says_why_somebody_cannot_get_in() {
 }
 
 #[tokio::test]
-async fn a_page_says_why_somebody_may_not_use_an_app_and_mends_it() {
+async fn page_explains_and_fixes_denied_app_access() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
@@ -378,7 +379,7 @@ async fn a_page_says_why_somebody_may_not_use_an_app_and_mends_it() {
 }
 
 #[tokio::test]
-async fn a_new_group_takes_nothing_from_one_of_the_same_name() {
+async fn creating_a_group_does_not_overwrite_one_with_the_same_name() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     alice.post("/ui/groups", &[("name", "crew"), ("description", "On board")]).await.expect(303);
@@ -388,14 +389,14 @@ async fn a_new_group_takes_nothing_from_one_of_the_same_name() {
 }
 
 /// The address that a person reaches after signing in for this request.
-async fn after_sign_in(world: &World, request: &str) -> String {
+async fn after_sign_in(world: &TestNode, request: &str) -> String {
     let form = [("request", request), ("username", "alice"), ("password", "alice123")];
     let page = html(&Browser::new(world).post("/ui/sign-in", &form).await);
     text_after(&page, "content=\"0;url=").split('"').next().expect("an end").replace("&#38;", "&")
 }
 
 #[tokio::test]
-async fn nobody_loses_what_they_looked_for_when_they_sign_in_on_the_way() {
+async fn sign_in_preserves_the_requested_url() {
     let world = world().await;
     for page in [
         "/ui/people?q=eva+morel&group=staff&state=active",
@@ -415,7 +416,7 @@ async fn nobody_loses_what_they_looked_for_when_they_sign_in_on_the_way() {
 }
 
 #[tokio::test]
-async fn an_address_to_come_back_to_never_leads_to_another_site() {
+async fn return_url_never_redirects_to_another_site() {
     let world = world().await;
     for elsewhere in ["to=;//evil.example", "to=//evil.example;/ui/", "to=/ui;//evil.example", "to=/ui/people&q=x"] {
         assert!(after_sign_in(&world, elsewhere).await.starts_with("/authorize?"), "{elsewhere}");
@@ -454,7 +455,7 @@ async fn a_claim_is_changed_on_the_page_as_by_command() {
 }
 
 #[tokio::test]
-async fn a_claim_that_is_saved_as_it_stands_stays_what_it_is() {
+async fn saving_an_unedited_claim_preserves_its_value() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let claims = json!({
@@ -477,7 +478,7 @@ async fn a_claim_that_is_saved_as_it_stands_stays_what_it_is() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_claim_stands_beside_it() {
+async fn claim_errors_appear_next_to_the_claim() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let long = "x".repeat(2000);
@@ -498,7 +499,7 @@ async fn what_is_wrong_with_a_claim_stands_beside_it() {
 }
 
 #[tokio::test]
-async fn somebody_joins_a_group_by_what_pages_call_them() {
+async fn group_member_is_added_by_displayed_name() {
     let world = world().await;
     for (name, called, address) in [
         ("eva.m", "Eva Morel", "eva@example.org"),
@@ -525,12 +526,12 @@ async fn somebody_joins_a_group_by_what_pages_call_them() {
     assert_eq!(user_groups(&world, "tom2").await, json!(["staff"]));
 }
 
-async fn user_groups(world: &World, name: &str) -> serde_json::Value {
+async fn user_groups(world: &TestNode, name: &str) -> serde_json::Value {
     user(world, name).await["groups"].clone()
 }
 
 #[tokio::test]
-async fn whoever_looks_for_a_group_is_led_to_its_people() {
+async fn searching_for_a_group_links_to_its_members() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     alice.post("/ui/groups", &[("name", "Night shift")]).await.expect(303);
@@ -543,7 +544,7 @@ async fn whoever_looks_for_a_group_is_led_to_its_people() {
 }
 
 #[tokio::test]
-async fn pages_tell_when_somebody_signed_in_last() {
+async fn pages_show_the_last_sign_in() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let row =
@@ -560,7 +561,7 @@ async fn pages_tell_when_somebody_signed_in_last() {
 }
 
 #[tokio::test]
-async fn a_page_says_at_its_top_that_somebody_is_locked_out() {
+async fn user_page_shows_a_lockout_at_the_top() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let page = html(&alice.get("/ui/people/bob").await.expect(200));
@@ -575,7 +576,7 @@ async fn a_page_says_at_its_top_that_somebody_is_locked_out() {
 }
 
 #[tokio::test]
-async fn whoever_is_signed_in_now_is_listed() {
+async fn signed_in_users_are_listed() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "groups": ["staff"] }))).await.expect(201);
@@ -608,7 +609,7 @@ async fn whoever_is_signed_in_now_is_listed() {
 }
 
 #[tokio::test]
-async fn an_address_that_is_not_confirmed_says_how_somebody_signs_in() {
+async fn unverified_address_is_shown_with_a_sign_in_hint() {
     let world = world().await;
     let mut alice = administrator(&world).await;
     let eva = json!({ "username": "eva", "email": "eva@example.org" });
@@ -663,7 +664,9 @@ async fn a_group_shows_the_apps_that_it_opens() {
 
 #[tokio::test]
 async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
-    let world = World::of(directory(), &[PLACE[0], PLACE[1], ("SYMBOLON_USERS__HELPER_GROUP", "staff")]).await;
+    let world =
+        TestNode::start_in(directory(), &[ENVIRONMENT[0], ENVIRONMENT[1], ("SYMBOLON_USERS__HELPER_GROUP", "staff")])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     world.login("bob", "alice123").await.expect(200);

@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::smtp::{ACCOUNT, Manners, PLAIN, Smtp};
-use crate::common::{Answer, Gate, World, directory};
+use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior};
+use crate::common::{TestNode, TestResponse, WriteGate, directory};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 const MAIL: &str = "/ui/settings/mail";
@@ -16,19 +16,19 @@ const PROVIDERS: &str = "/ui/settings/providers";
 const DIRECTORY: &str = "/ui/settings/directory";
 const LOGO: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"/>"#;
 
-async fn administrator(world: &World) -> Browser<'_> {
+async fn administrator(world: &TestNode) -> Browser<'_> {
     world.login("alice", "alice123").await.expect(200);
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
 }
 
-async fn section(world: &World, name: &str) -> Value {
+async fn section(world: &TestNode, name: &str) -> Value {
     world.json("GET", &format!("/api/admin/settings/{name}"), None).await.expect(200).json()
 }
 
 /// The name of the control that is marked as invalid.
-fn invalid_field(answer: &Answer) -> String {
+fn invalid_field(answer: &TestResponse) -> String {
     let page = html(answer);
     let (before, _) = page.split_once(" aria-invalid").unwrap_or_else(|| panic!("no field is invalid: {page}"));
     before.rsplit_once(" name=\"").and_then(|(_, rest)| rest.split('"').next()).expect("a name").to_owned()
@@ -41,7 +41,7 @@ fn with<'a>(form: &[(&'a str, &'a str)], more: &[(&'a str, &'a str)]) -> Vec<(&'
 
 #[tokio::test]
 async fn every_field_has_a_label_of_its_own() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let providers = ["?type=oidc", "?type=oauth2", "?preset=github"].map(|query| format!("{PROVIDERS}{query}"));
     let others = ["/ui/settings", MAIL, DIRECTORY, "/ui/settings/policies"].map(str::to_owned);
@@ -60,8 +60,9 @@ async fn every_field_has_a_label_of_its_own() {
 
 #[tokio::test]
 async fn secret_survives_a_test_without_appearing_in_a_page() {
-    let world = World::of(directory(), &OPTIONS).await;
-    let mut server = Smtp::start(&world.dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let mut server =
+        Smtp::start(&world.dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let mut alice = administrator(&world).await;
     let (url, (user, password)) = (server.url(), ACCOUNT);
     let form = [("server", &*url), ("from", "login@example.org"), ("user", user)];
@@ -94,7 +95,7 @@ async fn secret_survives_a_test_without_appearing_in_a_page() {
 
 #[tokio::test]
 async fn errors_appear_at_their_field_and_nothing_is_saved() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let before = world.json("GET", "/api/admin/settings", None).await.expect(200).json();
     let provider = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("client_secret", "b")];
@@ -120,7 +121,7 @@ async fn errors_appear_at_their_field_and_nothing_is_saved() {
 
 #[tokio::test]
 async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let name = ("name", "Kestrel");
     let tested = html(&alice.upload("/ui/settings", &[name, ("action", "test")], LOGO).await.expect(200));
@@ -135,7 +136,7 @@ async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
 
 #[tokio::test]
 async fn provider_is_added_edited_and_removed() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let google = html(&alice.get(&format!("{PROVIDERS}?preset=google")).await.expect(200));
     assert!(google.contains("https://accounts.google.com") && google.contains(&format!("{ISSUER}/ui/upstream/")));
@@ -160,7 +161,7 @@ async fn provider_is_added_edited_and_removed() {
 
 #[tokio::test]
 async fn changing_directory_servers_requires_confirmation() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let preset = html(&alice.get(&format!("{DIRECTORY}?preset=freeipa&parameter=corp.example")).await.expect(200));
     assert!(preset.contains("cn=users,cn=accounts,dc=corp,dc=example"), "{preset}");
@@ -175,7 +176,7 @@ async fn changing_directory_servers_requires_confirmation() {
 
 #[tokio::test]
 async fn section_from_the_environment_is_read_only() {
-    let world = World::of(directory(), &with(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
+    let world = TestNode::start_in(directory(), &with(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
     let mut alice = administrator(&world).await;
     let page = html(&alice.get("/ui/settings").await.expect(200));
     assert!(page.contains("symbolon settings adopt pages") && !page.contains("value=\"save\""), "{page}");
@@ -187,9 +188,9 @@ async fn section_from_the_environment_is_read_only() {
 
 #[tokio::test]
 async fn stale_session_signs_in_again_without_losing_input() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let own = clock.clone();
-    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), |ports| ports.clock = own).await;
+    let world = TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
     world.ready().await;
     let mut alice = administrator(&world).await;
     clock.1.store(20, Ordering::SeqCst);

@@ -6,7 +6,7 @@ use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{PATIENCE, World, directory};
+use crate::common::{TEST_TIMEOUT, TestNode, directory};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
@@ -40,8 +40,8 @@ fn times(page: &str) -> Vec<String> {
 }
 
 /// Starts a node whose audit log contains [`ENTRIES_S`].
-async fn world_with_entries() -> World {
-    let world = World::of(directory(), &OPTIONS).await;
+async fn world_with_entries() -> TestNode {
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let entry = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
     for at_s in ENTRIES_S {
         world.node.handle.note(&entry, Wall(at_s * 1000));
@@ -59,7 +59,7 @@ async fn the_audit_log_and_its_exports_select_and_show_local_days() {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, stored).await.expect("the entries are stored");
+    tokio::time::timeout(TEST_TIMEOUT, stored).await.expect("the entries are stored");
     let cases: [(&str, &str, &str, &str, &[&str]); 8] = [
         // The name takes precedence over the offset, whichever season the browser is in.
         ("Europe/Berlin", "60", "Europe/Berlin", "2025-03-30", &["00:00:00", "23:59:59"]),
@@ -109,7 +109,7 @@ async fn the_audit_log_and_its_exports_select_and_show_local_days() {
 
 #[tokio::test]
 async fn an_invalid_date_is_reported_at_its_field() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let cases: [(&str, &[&str]); 6] = [
@@ -141,7 +141,7 @@ async fn mail_uses_the_zone_of_the_profile_or_else_of_the_browser() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", "login@example.org")];
-    let world = World::of(dir, &[OPTIONS, mail].concat()).await;
+    let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
     world.login("alice", "alice123").await.expect(200);
     for (user, zoneinfo, browser_zone, expected) in [
         ("eva", Some("Asia/Kolkata"), "Europe/Berlin", "(Asia/Kolkata)"),

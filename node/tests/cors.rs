@@ -3,9 +3,9 @@
 use http_body_util::Full;
 use hyper::Request;
 
-use crate::common::{Answer, World, directory};
+use crate::common::{TestNode, TestResponse, directory};
 
-async fn from_page(world: &World, method: &str, path: &str) -> Answer {
+async fn from_page(world: &TestNode, method: &str, path: &str) -> TestResponse {
     let request = Request::builder().method(method).uri(path).header("origin", "https://spa.example");
     let request = request.header("access-control-request-headers", "authorization,mcp-protocol-version,traceparent");
     let answer = world.send(request.body(Full::default()).expect("a request")).await;
@@ -13,14 +13,14 @@ async fn from_page(world: &World, method: &str, path: &str) -> Answer {
     answer
 }
 
-fn lists(answer: &Answer, header: &str, item: &str) -> bool {
+fn lists(answer: &TestResponse, header: &str, item: &str) -> bool {
     answer.header(header).split(',').any(|listed| listed.trim() == item)
 }
 
 #[tokio::test]
 async fn only_endpoints_for_clients_are_open_to_other_origins() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", "https://id.example/auth")];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     for (method, path) in [
         ("POST", "/register"),
         ("GET", "/register/unknown"),

@@ -1,4 +1,4 @@
-//! Both implementations of cryptography agree: what aws-lc makes, RustCrypto takes, and the other way round.
+//! The two crypto providers interoperate: RustCrypto accepts what aws-lc produces, and vice versa.
 
 #[path = "../../core/tests/common/envelope.rs"]
 mod envelope;
@@ -23,7 +23,7 @@ fn pairs() -> impl Iterator<Item = (Crypto, Crypto)> {
 }
 
 #[test]
-fn keys_of_each_algorithm_sign_for_themselves_alone() {
+fn signatures_of_each_algorithm_verify_only_with_their_own_key() {
     let crypto = production();
     let made = |algorithm| loop {
         // Generating an RSA key takes a while.
@@ -45,7 +45,7 @@ fn keys_of_each_algorithm_sign_for_themselves_alone() {
 }
 
 #[test]
-fn a_remembered_signature_vouches_for_nothing_else() {
+fn cached_signature_does_not_validate_other_inputs() {
     let (crypto, others) = (production(), production());
     let [(_, key), (_, stranger)] = [(); 2].map(|()| crypto.generate_signing_key());
     // More messages than the signature cache holds, and one that is too long for it.
@@ -76,7 +76,7 @@ fn frames_pass_between_all_pairs_of_providers() {
 }
 
 #[test]
-fn a_seed_grows_the_same_keys_everywhere() {
+fn providers_derive_the_same_keys_from_a_seed() {
     let [soft, aws] = providers();
     let (scalar, seed) = (soft.bytes::<32>(), soft.bytes::<64>());
     let public = |crypto: &Crypto| crypto.ecdsa.signing_key(&scalar).expect("a scalar").public();
@@ -144,7 +144,7 @@ fn malformed_keys_are_refused_by_each_provider() {
 }
 
 #[test]
-fn sealed_bytes_are_the_same_everywhere_and_alterations_are_refused() {
+fn providers_encrypt_identically_and_reject_modified_ciphertexts() {
     let [soft, aws] = providers();
     let sealed = soft.aead.seal(&[1; 32], &[2; 12], b"aad", b"plaintext");
     assert_eq!(aws.aead.seal(&[1; 32], &[2; 12], b"aad", b"plaintext"), sealed);
@@ -162,7 +162,7 @@ fn sealed_bytes_are_the_same_everywhere_and_alterations_are_refused() {
 }
 
 #[test]
-fn production_draws_from_the_operating_system() {
+fn production_uses_operating_system_randomness() {
     let (one, other) = (production().bytes::<32>(), production().bytes::<32>());
     assert_ne!(one, other);
     assert_ne!(*one, [0; 32]);

@@ -1,5 +1,5 @@
-//! A device without a browser begins at one node, a person answers on pages of ours, and the device gets tokens. Each step is what the device or the
-//! browser would send.
+//! The device authorization grant (RFC 8628) over HTTP: a device starts at one node, the user approves in a browser,
+//! and the device receives tokens.
 
 use std::time::Duration;
 
@@ -7,29 +7,29 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 
-use crate::common::{Answer, FORM, PATIENCE, World, directory, free_address};
+use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, directory, free_address};
 
 const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// The pause between two polls. Real devices wait longer.
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A browser that keeps the session cookie.
 struct Browser<'a> {
-    world: &'a World,
+    world: &'a TestNode,
     cookie: String,
 }
 
 impl Browser<'_> {
-    async fn get(&mut self, path: &str) -> Answer {
+    async fn get(&mut self, path: &str) -> TestResponse {
         self.send(Request::get(path), String::new()).await
     }
 
-    async fn post(&mut self, path: &str, pairs: &[(&str, &str)]) -> Answer {
+    async fn post(&mut self, path: &str, pairs: &[(&str, &str)]) -> TestResponse {
         let form = serde_urlencoded::to_string(pairs).expect("pairs");
         self.send(Request::post(path).header("content-type", FORM), form).await
     }
 
-    async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> Answer {
+    async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> TestResponse {
         let request = request.header("cookie", &self.cookie).body(Full::from(body)).expect("a request");
         let answer = self.world.send(request).await;
         if let Some(cookie) = answer.header("set-cookie").split(';').next().filter(|cookie| !cookie.is_empty()) {
@@ -39,12 +39,12 @@ impl Browser<'_> {
     }
 }
 
-fn text(answer: &Answer) -> String {
+fn text(answer: &TestResponse) -> String {
     String::from_utf8_lossy(&answer.body).replace("&#38;", "&")
 }
 
 /// Registers a television that may use the device grant.
-async fn tv(world: &World) -> String {
+async fn register_tv(world: &TestNode) -> String {
     let profile =
         json!({ "client_name": "Wall <TV>", "token_endpoint_auth_method": "none", "grant_types": [DEVICE] });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
@@ -52,10 +52,10 @@ async fn tv(world: &World) -> String {
 }
 
 #[tokio::test]
-async fn somebody_signs_in_and_connects_a_device() {
-    let world = World::plain().await;
+async fn user_signs_in_and_approves_a_device() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let id = tv(&world).await;
+    let id = register_tv(&world).await;
     let metadata = world.get("/.well-known/oauth-authorization-server").await.expect(200).json();
     let endpoint = metadata["device_authorization_endpoint"].as_str().expect("it is told");
     assert!(endpoint.ends_with("/device_authorization"));
@@ -99,8 +99,8 @@ async fn somebody_signs_in_and_connects_a_device() {
 }
 
 #[tokio::test]
-async fn foreign_pages_answer_for_nobody_and_signing_in_leads_nowhere_else() {
-    let world = World::plain().await;
+async fn cross_site_approval_and_open_redirects_are_rejected() {
+    let world = TestNode::plain().await;
     let mut browser = Browser { world: &world, cookie: String::new() };
     let forged = Request::post("/ui/device/confirm").header("content-type", FORM);
     let forged = forged.header("origin", "https://evil.example");
@@ -116,9 +116,10 @@ async fn foreign_pages_answer_for_nobody_and_signing_in_leads_nowhere_else() {
 
 #[tokio::test]
 async fn devices_and_guesses_are_bounded() {
-    let world = World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__DIRECT", "true")]).await;
+    let world =
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__DIRECT", "true")]).await;
     world.login("alice", "alice123").await.expect(200);
-    let id = tv(&world).await;
+    let id = register_tv(&world).await;
     let begin = async || world.form("/device_authorization", None, &format!("client_id={id}")).await;
     let begun = begin().await.expect(200).json();
     let told = |name: &str| begun[name].as_str().expect("it is told").to_owned();
@@ -148,7 +149,7 @@ async fn devices_and_guesses_are_bounded() {
 }
 
 /// Two nodes of one cluster that know each other.
-async fn pair() -> (World, World) {
+async fn pair() -> (TestNode, TestNode) {
     let node = async || {
         let listen = free_address().to_string();
         let environment = [
@@ -156,7 +157,7 @@ async fn pair() -> (World, World) {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", "https://id.example"),
         ];
-        let world = World::of(directory(), &environment).await;
+        let world = TestNode::start_in(directory(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
@@ -168,9 +169,9 @@ async fn pair() -> (World, World) {
 }
 
 #[tokio::test]
-async fn a_device_polls_one_node_while_its_person_answers_at_another() {
+async fn device_polls_one_node_while_the_user_approves_at_another() {
     let (one, other) = pair().await;
-    let id = tv(&one).await;
+    let id = register_tv(&one).await;
     let asked = format!("client_id={id}&scope=openid+profile");
     let mut browser = Browser { world: &other, cookie: String::new() };
     let credentials = [("request", "to=/ui/device"), ("username", "bob"), ("password", "alice123")];
@@ -191,12 +192,12 @@ async fn a_device_polls_one_node_while_its_person_answers_at_another() {
             loop {
                 let polled = one.form("/token", None, &poll).await;
                 match polled.json()["error"].as_str() {
-                    Some("authorization_pending" | "slow_down") => tokio::time::sleep(PAUSE).await,
+                    Some("authorization_pending" | "slow_down") => tokio::time::sleep(POLL_INTERVAL).await,
                     Some(_) | None => break polled,
                 }
             }
         };
-        let polled = tokio::time::timeout(PATIENCE, answered).await.expect("the answer travels");
+        let polled = tokio::time::timeout(TEST_TIMEOUT, answered).await.expect("the answer travels");
         match answer {
             "allow" => assert!(polled.expect(200).json()["id_token"].is_string()),
             _ => drop(polled.error(400, "access_denied")),

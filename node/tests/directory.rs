@@ -1,4 +1,4 @@
-//! People have their passwords in the directory of their organisation: a real slapd, asked over LDAP.
+//! Sign-in with passwords that are stored in an LDAP directory, tested against a real slapd.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::ask::{Attested, Inquiry};
-use symbolon_core::login::Vouched;
+use symbolon_core::login::ExternalIdentity;
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_server::directory::Ldap;
 use symbolon_server::pki::dn::Dn;
 
 use crate::common::slapd::{self, READER, Slapd};
-use crate::common::{self, Answer, FORM, PATIENCE, World, directory, free_address};
+use crate::common::{self, FORM, TEST_TIMEOUT, TestNode, TestResponse, directory, free_address};
 
-const PEOPLE: &str = "\
+const USERS_LDIF: &str = "\
 dn: ou=people,dc=example,dc=org
 objectClass: organizationalUnit
 ou: people
@@ -57,8 +57,8 @@ member: uid=ada,ou=people,dc=example,dc=org
 member: uid=eve\\2C (x*),ou=people,dc=example,dc=org
 ";
 
-/// A node whose people are in this directory, with `more` in the section of its configuration.
-async fn node(slapd: &Slapd, dir: tempfile::TempDir, more: &str) -> World {
+/// A node that uses this directory, with `more` appended to the directory section of its configuration.
+async fn node(slapd: &Slapd, dir: tempfile::TempDir, more: &str) -> TestNode {
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
     let (name, password) = (READER.0, slapd.password_file());
@@ -72,7 +72,7 @@ async fn node(slapd: &Slapd, dir: tempfile::TempDir, more: &str) -> World {
     )
     .expect("memory");
     std::fs::write(&file, text).expect("our directory");
-    World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await
+    TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await
 }
 
 fn tls(dir: &tempfile::TempDir) -> std::path::PathBuf {
@@ -80,12 +80,12 @@ fn tls(dir: &tempfile::TempDir) -> std::path::PathBuf {
 }
 
 /// The session that a log-in opened.
-async fn session(world: &World, user: &str, password: &str) -> Value {
+async fn session(world: &TestNode, user: &str, password: &str) -> Value {
     world.login(user, password).await.expect(200).json()
 }
 
-/// Signs in on the page for people.
-async fn page(world: &World, user: &str, password: &str) -> Answer {
+/// Submits the sign-in form.
+async fn page(world: &TestNode, user: &str, password: &str) -> TestResponse {
     let form =
         serde_urlencoded::to_string([("request", "to=/ui/account"), ("username", user), ("password", password)])
             .expect("pairs");
@@ -94,13 +94,13 @@ async fn page(world: &World, user: &str, password: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn people_sign_in_with_their_password_of_the_directory() {
-    if !slapd::is_here() {
+async fn users_sign_in_with_their_directory_password() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
-    let slapd = Slapd::start(&tls(&dir), "", PEOPLE);
-    // The first server is away.
+    let slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
+    // The first server is unreachable.
     let urls = format!("urls = [\"ldaps://{}\", \"{}\"]\n", free_address(), slapd.ldaps);
     let world = node(&slapd, dir, &urls).await;
 
@@ -124,7 +124,7 @@ async fn people_sign_in_with_their_password_of_the_directory() {
     let account = world.json("GET", "/ui/account", None).await.expect(200);
     assert!(String::from_utf8_lossy(&account.body).contains("managed by your organization’s directory"));
 
-    // A disabled user stays out, on every way in.
+    // A disabled user is rejected with every sign-in method.
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/users/ada/disabled", None).await.expect(204);
     world.login("ada", "lovelace").await.error(401, "bad_credentials");
@@ -132,12 +132,12 @@ async fn people_sign_in_with_their_password_of_the_directory() {
 }
 
 #[tokio::test]
-async fn a_page_says_what_somebody_may_use_who_never_signed_in() {
-    if !slapd::is_here() {
+async fn page_shows_app_access_of_a_user_who_never_signed_in() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
-    let mut slapd = Slapd::start(&tls(&dir), "", PEOPLE);
+    let mut slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
     let urls = format!("urls = [\"{}\"]\n", slapd.ldaps);
     let world = node(&slapd, dir, &urls).await;
     world.login("alice", "alice123").await.expect(200);
@@ -169,12 +169,12 @@ async fn a_page_says_what_somebody_may_use_who_never_signed_in() {
 }
 
 #[tokio::test]
-async fn a_page_says_that_an_account_of_the_directory_has_ended() {
-    if !slapd::is_here() {
+async fn page_reports_an_inactive_directory_account() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
-    let mut slapd = Slapd::start(&tls(&dir), "", PEOPLE);
+    let mut slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
     let urls = format!("urls = [\"{}\"]\n", slapd.ldaps);
     let world = node(&slapd, dir, &urls).await;
     page(&world, "ada", "lovelace").await.expect(200);
@@ -185,7 +185,7 @@ async fn a_page_says_that_an_account_of_the_directory_has_ended() {
     };
     let ada = read("/ui/people/ada").await;
     assert!(ada.contains("active</span>"), "{ada}");
-    slapd.hold(&PEOPLE.replace("ada", "ida"));
+    slapd.replace_entries(&USERS_LDIF.replace("ada", "ida"));
     for path in ["/ui/people/ada", "/ui/people/ada/why"] {
         let ada = read(path).await;
         assert!(ada.contains("can’t sign in") && ada.contains("is locked or has expired"), "{ada}");
@@ -199,12 +199,12 @@ async fn a_page_says_that_an_account_of_the_directory_has_ended() {
 }
 
 #[tokio::test]
-async fn nobody_is_let_in_by_tricks() {
-    if !slapd::is_here() {
+async fn crafted_names_and_passwords_do_not_bypass_authentication() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
-    let slapd = Slapd::start(&tls(&dir), "", PEOPLE);
+    let slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
     // An `ldap://` connection begins without TLS, and the test server accepts no password in the clear.
     let world = node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldap)).await;
 
@@ -233,12 +233,12 @@ async fn nobody_is_let_in_by_tricks() {
 
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "a real server is waited for in real time")]
-async fn a_directory_that_is_away_says_so_and_leaves_the_others_alone() {
-    if !slapd::is_here() {
+async fn unreachable_directory_is_reported_and_does_not_affect_local_users() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
-    let mut slapd = Slapd::start(&tls(&dir), "", PEOPLE);
+    let mut slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
     let world = node(&slapd, dir, &format!("urls = [\"{}\"]\ntimeout_ms = 1000\n", slapd.ldaps)).await;
     session(&world, "ada", "lovelace").await;
 
@@ -259,12 +259,12 @@ async fn a_directory_that_is_away_says_so_and_leaves_the_others_alone() {
     assert!(began.elapsed().as_secs() < 5);
     drop(deaf);
 
-    slapd.go_on();
+    slapd.restart();
     session(&world, "ada", "lovelace").await;
 }
 
 #[test]
-fn names_of_entries_are_compared_as_directories_do() {
+fn distinguished_names_are_compared_by_ldap_rules() {
     let same = [
         ("CN=IT,OU=Groups,DC=example,DC=org", "cn=it, ou=groups , dc=Example,dc=org"),
         ("cn=a  b,dc=x", "CN= A b ,DC=X"),
@@ -327,12 +327,12 @@ memberUid: ada
 ";
 
 #[tokio::test]
-async fn a_branch_of_groups_keeps_its_names_and_groups_in_groups_count() {
-    if !slapd::is_here() {
+async fn group_subtree_keeps_its_names_and_nested_groups_are_resolved() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
-    let slapd = Slapd::start(&tls(&dir), "", &format!("{PEOPLE}{NESTED}"));
+    let slapd = Slapd::start(&tls(&dir), "", &format!("{USERS_LDIF}{NESTED}"));
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
     write!(
@@ -344,7 +344,9 @@ async fn a_branch_of_groups_keeps_its_names_and_groups_in_groups_count() {
     )
     .expect("memory");
     std::fs::write(&file, text).expect("our directory");
-    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_DIRECTORY__PASSWORD", READER.1)]).await;
+    let world =
+        TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_DIRECTORY__PASSWORD", READER.1)])
+            .await;
     let ada = session(&world, "ada", "lovelace").await;
     assert_eq!(ada["groups"], json!(["Site Admins", "admins", "all", "round", "unix"]));
 }
@@ -361,8 +363,8 @@ objectclass ( 1.3.6.1.4.1.32473.2.5 NAME 'computer' SUP top AUXILIARY )
 ";
 
 #[tokio::test]
-async fn an_account_counts_as_its_directory_says_whichever_way_somebody_comes() {
-    if !slapd::is_here() {
+async fn directory_account_state_applies_to_every_sign_in_method() {
+    if !slapd::is_available() {
         return;
     }
     const IN: &str = "in";
@@ -372,23 +374,23 @@ async fn an_account_counts_as_its_directory_says_whichever_way_somebody_comes() 
         ("accountExpires: 0", IN, IN),
         ("accountExpires: 9223372036854775807", IN, IN),
         ("accountExpires: 441481536000000000", IN, IN),
-        ("accountExpires: 131592384000000000", Vouched::HAS_ENDED, OUT),
+        ("accountExpires: 131592384000000000", ExternalIdentity::HAS_ENDED, OUT),
         ("krbPrincipalExpiration: 29991231235959Z", IN, IN),
-        ("krbPrincipalExpiration: 20200101000000Z", Vouched::HAS_ENDED, OUT),
-        ("krbPrincipalExpiration: 2020010100.5+0100", Vouched::HAS_ENDED, OUT),
-        ("krbPrincipalExpiration: soon", Vouched::HAS_ENDED, OUT),
-        ("krbPasswordExpiration: 20200101000000Z", Vouched::MUST_CHANGE, IN),
-        ("pwdReset: TRUE", Vouched::MUST_CHANGE, IN),
+        ("krbPrincipalExpiration: 20200101000000Z", ExternalIdentity::HAS_ENDED, OUT),
+        ("krbPrincipalExpiration: 2020010100.5+0100", ExternalIdentity::HAS_ENDED, OUT),
+        ("krbPrincipalExpiration: soon", ExternalIdentity::HAS_ENDED, OUT),
+        ("krbPasswordExpiration: 20200101000000Z", ExternalIdentity::MUST_CHANGE, IN),
+        ("pwdReset: TRUE", ExternalIdentity::MUST_CHANGE, IN),
         ("pwdEndTime: 20200101000000Z", OUT, OUT),
         ("pwdStartTime: 20200101000000Z", IN, IN),
         ("pwdStartTime: 20990101000000Z", OUT, OUT),
         ("shadowExpire: -1", IN, IN),
         ("shadowExpire: 0", IN, IN),
         ("shadowExpire: 99999", IN, IN),
-        ("shadowExpire: 1", Vouched::HAS_ENDED, OUT),
-        ("shadowExpire: 18262", Vouched::HAS_ENDED, OUT),
-        ("nsAccountLock: TRUE", Vouched::HAS_ENDED, OUT),
-        ("userAccountControl: 514", Vouched::HAS_ENDED, OUT),
+        ("shadowExpire: 1", ExternalIdentity::HAS_ENDED, OUT),
+        ("shadowExpire: 18262", ExternalIdentity::HAS_ENDED, OUT),
+        ("nsAccountLock: TRUE", ExternalIdentity::HAS_ENDED, OUT),
+        ("userAccountControl: 514", ExternalIdentity::HAS_ENDED, OUT),
         ("userAccountControl: 66048", IN, IN),
         ("userAccountControl: 4096", OUT, OUT),
         ("objectClass: computer", OUT, OUT),
@@ -407,19 +409,19 @@ async fn an_account_counts_as_its_directory_says_whichever_way_somebody_comes() 
     for (number, (state, by_password, by_passkey)) in cases.into_iter().enumerate() {
         let username = format!("p{number}");
         let password =
-            |typed: &str| Inquiry::Password { username: username.clone(), password: typed.to_owned().into() };
+            |typed: &str| DirectoryQuery::Password { username: username.clone(), password: typed.to_owned().into() };
         let wrong = [
             (password("right"), by_password),
             (password("wrong"), OUT),
-            (Inquiry::Person { subject: username.clone() }, by_passkey),
+            (DirectoryQuery::Person { subject: username.clone() }, by_passkey),
         ];
         for (inquiry, expected) in wrong {
             let said = match ldap.attest(inquiry).await.expect("nobody else asks") {
-                Attested::Person { claims, .. } => {
-                    claims.get(Vouched::STAYS_OUT).map_or(IN.to_owned(), |why| why.as_str().expect("text").to_owned())
-                }
-                Attested::Nobody => OUT.to_owned(),
-                Attested::Silent => panic!("{state}"),
+                DirectoryResponse::Person { claims, .. } => claims
+                    .get(ExternalIdentity::DENIAL_CLAIM)
+                    .map_or(IN.to_owned(), |why| why.as_str().expect("text").to_owned()),
+                DirectoryResponse::Nobody => OUT.to_owned(),
+                DirectoryResponse::Silent => panic!("{state}"),
             };
             assert_eq!(said, expected, "{state}");
         }
@@ -427,7 +429,7 @@ async fn an_account_counts_as_its_directory_says_whichever_way_somebody_comes() 
 }
 
 #[test]
-fn the_password_of_the_node_comes_from_where_it_can_lie() {
+fn bind_password_is_read_from_each_supported_source() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("ldap.password");
@@ -465,14 +467,14 @@ objectclass ( 1.3.6.1.4.1.32473.2.2 NAME 'guest' SUP top AUXILIARY MAY ( objectG
 ";
 
 #[tokio::test]
-async fn people_are_found_again_by_what_the_directory_calls_them() {
-    if !slapd::is_here() {
+async fn users_are_identified_by_their_directory_id() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
     let people = |uid: &str, guid: &str| {
         let more = format!("objectClass: guest\nobjectGUID:: {guid}\nuid: {uid}\n");
-        PEOPLE.replacen("uid: ada\n", &more, 1).replace("uid=ada", &format!("uid={uid}"))
+        USERS_LDIF.replacen("uid: ada\n", &more, 1).replace("uid=ada", &format!("uid={uid}"))
     };
     let mut slapd = Slapd::start(&tls(&dir), GUID, &people("ada", "/+D/"));
     let urls = format!("urls = [\"{}\"]\nfilter = \"(!(uid=bob))\"\n", slapd.ldaps);
@@ -482,16 +484,24 @@ async fn people_are_found_again_by_what_the_directory_calls_them() {
         let ldap = Ldap::of(&world.settings.directory).expect("its files are there").expect("there is one");
         let ask = |inquiry| async { ldap.attest(inquiry).await.expect("nobody else asks") };
         let (username, password) = ("ada".to_owned(), "lovelace".to_owned().into());
-        let ada = ask(Inquiry::Password { username, password }).await;
-        let Attested::Person { subject, .. } = &ada else { panic!("{ada:?}") };
-        assert_eq!(ask(Inquiry::Person { subject: subject.clone() }).await, ada);
-        assert_eq!(ask(Inquiry::Named { username: "ada".into() }).await, ada, "without her password");
+        let ada = ask(DirectoryQuery::Password { username, password }).await;
+        let DirectoryResponse::Person { subject, .. } = &ada else { panic!("{ada:?}") };
+        assert_eq!(ask(DirectoryQuery::Person { subject: subject.clone() }).await, ada);
+        assert_eq!(ask(DirectoryQuery::Named { username: "ada".into() }).await, ada, "without her password");
         for nobody in ["*", "", "ff0", "00", &subject.to_uppercase()] {
-            assert_eq!(ask(Inquiry::Person { subject: nobody.to_owned() }).await, Attested::Nobody, "{nobody}");
+            assert_eq!(
+                ask(DirectoryQuery::Person { subject: nobody.to_owned() }).await,
+                DirectoryResponse::Nobody,
+                "{nobody}"
+            );
         }
-        slapd.hold(&people("eva", "/+E/"));
-        assert_eq!(ask(Inquiry::Person { subject: subject.clone() }).await, Attested::Nobody, "she left");
-        slapd.hold(&people("ada", "/+D/"));
+        slapd.replace_entries(&people("eva", "/+E/"));
+        assert_eq!(
+            ask(DirectoryQuery::Person { subject: subject.clone() }).await,
+            DirectoryResponse::Nobody,
+            "she left"
+        );
+        slapd.replace_entries(&people("ada", "/+D/"));
     }
 
     // A person who is locked in the directory stays out, although their entry still exists.
@@ -499,9 +509,9 @@ async fn people_are_found_again_by_what_the_directory_calls_them() {
     for (lock, is_in) in
         [("userAccountControl: 512", true), ("userAccountControl: 514", false), ("nsAccountLock: TRUE", false)]
     {
-        slapd.hold(&people("ada", "/+D/").replace("objectGUID::", &format!("{lock}\nobjectGUID::")));
-        let found = ldap.attest(Inquiry::Person { subject: "ffe0ff".into() }).await.expect("nobody else asks");
-        assert_eq!(matches!(found, Attested::Person { .. }), is_in, "{lock}");
+        slapd.replace_entries(&people("ada", "/+D/").replace("objectGUID::", &format!("{lock}\nobjectGUID::")));
+        let found = ldap.attest(DirectoryQuery::Person { subject: "ffe0ff".into() }).await.expect("nobody else asks");
+        assert_eq!(matches!(found, DirectoryResponse::Person { .. }), is_in, "{lock}");
     }
 }
 
@@ -520,7 +530,7 @@ fn segment(left: &str, right: &str) -> String {
 }
 
 /// Starts a node that is configured to join, and returns the result.
-async fn join(member: &World) -> Result<(), String> {
+async fn join(member: &TestNode) -> Result<(), String> {
     member.login("alice", "alice123").await.expect(200);
     let invited = member.json("POST", "/api/admin/members/invite", None).await.expect(201).json();
     let (dir, listen) = (directory(), free_address().to_string());
@@ -534,18 +544,18 @@ async fn join(member: &World) -> Result<(), String> {
 }
 
 /// Retries joining, because new nodes get a different answer until the member has read the directory.
-async fn joins_until(member: &World, what: &str, ends: impl Fn(&Result<(), String>) -> bool) {
+async fn joins_until(member: &TestNode, what: &str, ends: impl Fn(&Result<(), String>) -> bool) {
     let until = async {
         while !ends(&join(member).await) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, until).await.expect(what);
+    tokio::time::timeout(TEST_TIMEOUT, until).await.expect(what);
 }
 
 #[tokio::test]
-async fn the_directory_says_which_hosts_may_be_nodes() {
-    if !slapd::is_here() {
+async fn directory_determines_which_hosts_may_join() {
+    if !slapd::is_available() {
         return;
     }
     let (dir, listen) = (directory(), free_address().to_string());
@@ -560,12 +570,12 @@ async fn the_directory_says_which_hosts_may_be_nodes() {
     .expect("memory");
     std::fs::write(&file, text).expect("our directory");
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__LISTEN", &*listen)];
-    let world = World::of(dir, &environment).await;
+    let world = TestNode::start_in(dir, &environment).await;
     let says =
         |text: &'static str| move |joined: &Result<(), String>| matches!(joined, Err(why) if why.contains(text));
 
     joins_until(&world, "it names others", says("not listed in the directory or in gossip.allowed_nodes")).await;
-    slapd.hold(&segment("127.0.0.1", "ipa2.example.org"));
+    slapd.replace_entries(&segment("127.0.0.1", "ipa2.example.org"));
     joins_until(&world, "it names this host", Result::is_ok).await;
     slapd.stop();
     joins_until(&world, "it is silent", says("the directory is unreachable")).await;
@@ -574,6 +584,6 @@ async fn the_directory_says_which_hosts_may_be_nodes() {
     let dir = world.stop().await;
     let kept = std::fs::read_to_string(dir.path().join("node/identity.hosts")).expect("it is kept");
     assert_eq!(kept, "127.0.0.1\nipa2.example.org\n");
-    let world = World::begin(dir, &environment, Default::default()).await;
+    let world = TestNode::spawn(dir, &environment, Default::default()).await;
     assert!(world.node.handle.view().config.directory_hosts.as_ref().expect("it was told").has("http://127.0.0.1:1"));
 }

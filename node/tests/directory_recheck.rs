@@ -5,12 +5,12 @@ use std::time::Duration;
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_core::login::DirectoryAccount;
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_server::directory::Ldap;
 
 use crate::common::slapd::{self, Slapd};
-use crate::common::{PATIENCE, World, at, directory, free_address, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, at, directory, free_address, symbolon};
 
 const BASE: &str = "dc=example,dc=org";
 const LOCKED: &str = "pwdAccountLockedTime: 000001010000Z\n";
@@ -42,7 +42,7 @@ fn entries(users: &[usize]) -> String {
 }
 
 /// Starts slapd and a node whose administrator is signed in. `more` continues the section `directory`.
-async fn start(entries: &str, more: &str) -> (Slapd, World) {
+async fn start(entries: &str, more: &str) -> (Slapd, TestNode) {
     let dir = directory();
     let slapd = Slapd::start(&dir.path().join("node/tls"), "", entries);
     let file = dir.path().join("node/symbolon.toml");
@@ -54,13 +54,13 @@ async fn start(entries: &str, more: &str) -> (Slapd, World) {
         slapd.ldaps
     );
     std::fs::write(&file, format!("{text}\n{section}\n")).expect("a writable file");
-    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     world.login("alice", "alice123").await.expect(200);
     (slapd, world)
 }
 
 /// Signs a directory user in, and returns the session cookie.
-async fn sign_in(world: &World, number: usize) -> String {
+async fn sign_in(world: &TestNode, number: usize) -> String {
     let body = json!({ "username": format!("u{number}"), "password": "secret" });
     let request = Request::post("/api/auth/login").header("content-type", "application/json");
     let answer = world.send(request.body(Full::from(body.to_string())).expect("a request")).await.expect(200);
@@ -68,7 +68,7 @@ async fn sign_in(world: &World, number: usize) -> String {
 }
 
 /// The groups of each session's user, or `null` if the session has ended.
-async fn groups(world: &World, cookies: &[String]) -> Value {
+async fn groups(world: &TestNode, cookies: &[String]) -> Value {
     let mut all = Vec::new();
     for cookie in cookies {
         let request = Request::get("/api/auth/session").header("cookie", cookie);
@@ -77,12 +77,12 @@ async fn groups(world: &World, cookies: &[String]) -> Value {
     json!(all)
 }
 
-async fn recheck(world: &World, accept_missing: usize) -> Value {
+async fn recheck(world: &TestNode, accept_missing: usize) -> Value {
     let body = json!({ "accept_missing": accept_missing });
     world.json("POST", "/api/admin/directory/recheck", Some(body)).await.expect(200).json()
 }
 
-async fn alarms(world: &World) -> Vec<String> {
+async fn alarms(world: &TestNode) -> Vec<String> {
     let ready = world.get("/readyz").await.expect(200).json();
     let names = ready["alarms"].as_array().expect("alarms").iter().filter_map(|alarm| alarm["name"].as_str());
     names.filter(|name| name.starts_with("directory_")).map(str::to_owned).collect()
@@ -92,7 +92,7 @@ const MAPPED: &str = "recheck_interval_s = 0\ngroups = [\"CN=IT, DC=Example, DC=
 
 #[tokio::test]
 async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sign_in_again() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let filter = "filter = \"(&(objectClass=person)(!(employeeType=former)))\"";
@@ -101,14 +101,14 @@ async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sig
     for entry in [String::new(), user(0, LOCKED), user(0, "employeeType: former\n")] {
         let cookies = [sign_in(&world, 0).await, other.clone()];
         assert_eq!(groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
-        slapd.hold(&(entries(&[1, 2]) + &entry));
+        slapd.replace_entries(&(entries(&[1, 2]) + &entry));
         assert_eq!(recheck(&world, 0).await["revoked"], 1, "{entry}");
         assert_eq!(groups(&world, &cookies).await, json!([null, ["crew"]]), "{entry}");
         let kept = world.json("GET", "/api/admin/users/u0", None).await.expect(200).json();
         assert_eq!((&kept["groups"], &kept["disabled"]), (&json!([]), &json!(false)));
         let again = recheck(&world, 0).await;
         assert_eq!([&again["checked"], &again["revoked"], &again["updated"]], [1, 0, 0]);
-        slapd.hold(&entries(&[0, 1, 2]));
+        slapd.replace_entries(&entries(&[0, 1, 2]));
         assert_eq!(recheck(&world, 0).await["updated"], 1);
         assert_eq!(groups(&world, &cookies).await, json!([null, ["crew"]]));
     }
@@ -117,7 +117,7 @@ async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sig
 
 #[tokio::test]
 async fn failures_and_partial_answers_sign_no_one_out() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let all = entries(&[0, 1, 2]);
@@ -136,7 +136,7 @@ async fn failures_and_partial_answers_sign_no_one_out() {
     ];
     for (entries, directives, expected) in cases {
         slapd.configure(&directives);
-        slapd.hold(&entries);
+        slapd.replace_entries(&entries);
         let result = recheck(&world, 0).await;
         assert_eq!(alarms(&world).await, expected, "{directives}: {result}");
         assert_eq!(groups(&world, &cookies).await, unchanged, "{directives}: {result}");
@@ -146,7 +146,7 @@ async fn failures_and_partial_answers_sign_no_one_out() {
     assert_eq!(groups(&world, &cookies).await, unchanged);
 
     // After a real mass removal, the operator confirms the number.
-    slapd.hold(&entries(&[2]));
+    slapd.replace_entries(&entries(&[2]));
     assert_eq!(recheck(&world, 1).await["stopped"], true);
     assert_eq!(recheck(&world, 2).await["revoked"], 2);
     assert_eq!(groups(&world, &cookies).await, json!([null, null, []]));
@@ -156,12 +156,12 @@ async fn failures_and_partial_answers_sign_no_one_out() {
 
 #[tokio::test]
 async fn emptying_the_only_group_requires_confirmation() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let (mut slapd, world) = start(&entries(&[0, 1]), MAPPED).await;
     let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await];
-    slapd.hold(&format!("{BIND}{}{}{}", user(0, ""), user(1, ""), group("it", &["uid=node"])));
+    slapd.replace_entries(&format!("{BIND}{}{}{}", user(0, ""), user(1, ""), group("it", &["uid=node"])));
     assert_eq!(recheck(&world, 1).await["removals_deferred"], 2);
     assert_eq!(groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
     assert_eq!(recheck(&world, 2).await["updated"], 2);
@@ -171,7 +171,7 @@ async fn emptying_the_only_group_requires_confirmation() {
 
 #[tokio::test]
 async fn periodic_recheck_updates_groups_reports_missing_ones_and_revokes_access() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let (mut slapd, world) = start(&entries(&[0, 1, 2]), &MAPPED.replace("_s = 0", "_s = 1")).await;
@@ -182,19 +182,19 @@ async fn periodic_recheck_updates_groups_reports_missing_ones_and_revokes_access
         (format!("{BIND}{users}"), json!([null, [], []]), &["directory_group_missing"][..]),
     ];
     for (entries, expected, expected_alarms) in steps {
-        slapd.hold(&entries);
+        slapd.replace_entries(&entries);
         let applied = async {
             while groups(&world, &cookies).await != expected || alarms(&world).await != expected_alarms {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, applied).await.unwrap_or_else(|_| panic!("expected {expected}"));
+        tokio::time::timeout(TEST_TIMEOUT, applied).await.unwrap_or_else(|_| panic!("expected {expected}"));
     }
 }
 
 #[tokio::test]
 async fn survey_finds_the_same_groups_as_a_sign_in() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let more = [
@@ -211,8 +211,8 @@ async fn survey_finds_the_same_groups_as_a_sign_in() {
     for subjects in Vec::from_iter((0..5).map(uuid)).chunks(3) {
         let batch = survey.look_up(subjects).await.expect("an answer");
         for subject in subjects {
-            let single = ldap.attest(Inquiry::Person { subject: subject.clone() }).await;
-            let Some(Attested::Person { claims, .. }) = single else { panic!("{single:?}") };
+            let single = ldap.attest(DirectoryQuery::Person { subject: subject.clone() }).await;
+            let Some(DirectoryResponse::Person { claims, .. }) = single else { panic!("{single:?}") };
             counts.push(claims["symbolon:groups"].as_array().expect("groups").len());
             assert_eq!(batch.accounts[subject], DirectoryAccount::Active(Some(claims)));
         }
@@ -223,13 +223,13 @@ async fn survey_finds_the_same_groups_as_a_sign_in() {
 
 #[tokio::test]
 async fn server_without_tls_requires_the_plain_option() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
     let mut slapd = Slapd::start(&dir.path().join("node/tls"), "", BIND);
     slapd.remove_tls();
-    slapd.hold(&entries(&[0]));
+    slapd.replace_entries(&entries(&[0]));
     let config = at(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     let as_ldaps = slapd.ldap.replace("ldap:", "ldaps:");

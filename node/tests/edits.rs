@@ -4,8 +4,8 @@ use hyper::Request;
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::solo::Solo;
-use crate::common::{Answer, World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, TestResponse, directory};
 
 const SHOWN: &str = "shown_values";
 const WIKI: &str = "clients/wiki";
@@ -14,37 +14,37 @@ fn uris(names: &str) -> Vec<String> {
     names.chars().map(|name| format!("https://{name}.example/cb")).collect()
 }
 
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("abc") });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     world
 }
 
-async fn administrator(world: &World) -> Browser<'_> {
+async fn administrator(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
 }
 
-async fn get(world: &World, path: &str) -> Answer {
+async fn get(world: &TestNode, path: &str) -> TestResponse {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200)
 }
 
-async fn patch(world: &World, path: &str, body: Value) {
+async fn patch(world: &TestNode, path: &str, body: Value) {
     let answer = world.json("PATCH", &format!("/api/admin/{path}"), Some(body)).await;
     assert!(answer.status < 300, "{answer:?}");
 }
 
 /// The hidden input of the first form with this action.
-fn shown(page: &Answer, action: &str) -> String {
+fn shown_values(page: &TestResponse, action: &str) -> String {
     value(html(page).split_once(&format!("action=\"{action}\"")).expect("the form exists").1, SHOWN)
 }
 
 async fn open(browser: &mut Browser<'_>, path: &str) -> String {
-    shown(&browser.get(path).await.expect(200), path)
+    shown_values(&browser.get(path).await.expect(200), path)
 }
 
 async fn patch_if(browser: &mut Browser<'_>, path: &str, (name, tag): (&str, &str), body: &Value) -> u16 {
@@ -75,7 +75,7 @@ async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
         let body = |text| pointer[1..].rsplit('/').fold(json!(text), |inner, key| json!({ key: inner }));
         let stored = async || get(&world, object).await.json().pointer(pointer).expect("it is set").to_string();
         patch(&world, object, body("first")).await;
-        let basis = shown(&alice.get(page).await.expect(200), action);
+        let basis = shown_values(&alice.get(page).await.expect(200), action);
         patch(&world, object, body("theirs")).await;
         for typed in ["first", "theirs"] {
             alice.post(action, &[more, (SHOWN, &basis), (field, typed)]).await.expect(303);
@@ -84,7 +84,7 @@ async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
         let refused = alice.post(action, &[more, (SHOWN, &basis), (field, "mine")]).await.expect(409);
         assert!(["value=\"mine\"", "theirs", "data-conflict"].iter().all(|part| html(&refused).contains(part)));
         assert!(stored().await.contains("theirs"), "{action}");
-        alice.post(action, &[more, (SHOWN, &shown(&refused, action)), (field, "mine")]).await.expect(303);
+        alice.post(action, &[more, (SHOWN, &shown_values(&refused, action)), (field, "mine")]).await.expect(303);
         assert!(stored().await.contains("mine"), "{action}");
         alice.post(action, &[more, (SHOWN, "?"), (field, "first")]).await.expect(400);
         alice.post(action, &[more, (field, "first")]).await.expect(303);
@@ -195,16 +195,16 @@ async fn etag_depends_on_neither_the_node_nor_a_secret() {
 
 #[test]
 fn parallel_list_commands_all_apply() {
-    let node = Solo::start("");
+    let node = SingleNode::start("");
     let groups = Vec::from_iter("abcdef".chars().map(String::from));
     for group in &groups {
-        node.tells(&["group", "add", group], "");
+        node.run_json(&["group", "add", group], "");
     }
-    node.tells(
+    node.run_json(
         &["client", "add", "Wiki", "client_id=wiki", &format!("redirect_uris={}", uris("abcdefg").join(","))],
         "",
     );
-    node.tells(&["user", "add", "eva", "password=correct horse battery"], "");
+    node.run_json(&["user", "add", "eva", "password=correct horse battery"], "");
     for (noun, name, edit, items, pointer, left) in [
         ("app", "wiki", "redirect_uris-=", &uris("abcdef"), "/redirect_uris", 1),
         ("settings", "policies", "two_factor_groups+=", &groups, "/values/two_factor_groups", 6),
@@ -214,10 +214,10 @@ fn parallel_list_commands_all_apply() {
         std::thread::scope(|scope| {
             for item in items {
                 let node = &node;
-                scope.spawn(move || node.tells(&[noun, "set", name, &format!("{edit}{item}")], ""));
+                scope.spawn(move || node.run_json(&[noun, "set", name, &format!("{edit}{item}")], ""));
             }
         });
-        let stored = node.tells(&[noun, "show", name], "");
+        let stored = node.run_json(&[noun, "show", name], "");
         assert_eq!(stored.pointer(pointer).and_then(Value::as_array).map(Vec::len), Some(left), "{stored}");
     }
 }
@@ -254,7 +254,7 @@ async fn stale_page_does_not_lift_a_newer_restriction() {
         (json!(["a", "b"]), access, access, ("who", "nobody"), 303, json!([])),
     ] {
         patch(&world, WIKI, json!({ "for": before })).await;
-        let basis = shown(&alice.get(page).await, action);
+        let basis = shown_values(&alice.get(page).await, action);
         patch(&world, WIKI, json!({ "for": ["a"] })).await;
         alice.post(action, &[(SHOWN, &basis), field]).await.expect(status);
         assert_eq!(get(&world, WIKI).await.json()["for"], after);
@@ -271,7 +271,7 @@ async fn stale_confirmation_does_not_apply_to_a_recreated_app() {
         let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("a") });
         world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
         let refused = alice.post(path, &[(SHOWN, &basis), ("sure", "Wiki")]).await.expect(409);
-        alice.post(path, &[(SHOWN, &shown(&refused, path)), ("sure", "Wiki")]).await.expect(status);
+        alice.post(path, &[(SHOWN, &shown_values(&refused, path)), ("sure", "Wiki")]).await.expect(status);
     }
 }
 
@@ -288,7 +288,7 @@ async fn stale_page_does_not_apply_to_a_recreated_user() {
         world.json("DELETE", "/api/admin/users/ida", None).await;
         create().await;
         let form = |basis| [(SHOWN, basis), ("name", "Ida"), ("claim", "team"), ("value", "red")];
-        let renewed = shown(&alice.post(&path, &form(basis.as_str())).await.expect(409), &path);
+        let renewed = shown_values(&alice.post(&path, &form(basis.as_str())).await.expect(409), &path);
         alice.post(&path, &form(renewed.as_str())).await.expect(status);
     }
 }

@@ -2,14 +2,14 @@
 
 use serde_json::{Value, json};
 
-use crate::common::World;
+use crate::common::TestNode;
 
 const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 const STOCK: &str = "https://stock.example";
 
 /// A client with this profile: its id, and the header with its secret.
-async fn service(world: &World, profile: Value) -> (String, String) {
+async fn service(world: &TestNode, profile: Value) -> (String, String) {
     use base64::Engine;
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     let text = |name: &str| created[name].as_str().expect("it has a secret").to_owned();
@@ -18,8 +18,8 @@ async fn service(world: &World, profile: Value) -> (String, String) {
 }
 
 #[tokio::test]
-async fn a_service_gets_a_token_for_the_next_one() {
-    let world = World::plain().await;
+async fn service_exchanges_a_token_for_a_downstream_service() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/scopes/count", Some(json!({ "description": "Count" }))).await.expect(200);
     let grants = ["client_credentials", EXCHANGE];

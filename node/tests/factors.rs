@@ -1,4 +1,4 @@
-//! People with a second factor and with passkeys, over HTTP: each step is what a browser, or a command, would send.
+//! Second factors and passkeys over HTTP, using the requests that a browser or the CLI would send.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -15,7 +15,7 @@ use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{self, Answer, FORM, World};
+use crate::common::{self, FORM, TestNode, TestResponse};
 use crate::software_key::SoftwareKey;
 
 /// The code that an authenticator app shows now.
@@ -25,8 +25,8 @@ fn code(secret: &[u8]) -> String {
     totp::code(secret, Wall(now.as_millis() as u64))
 }
 
-/// Bob turns an app on.
-pub async fn turn_on(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
+/// Enrolls an authenticator app for bob, and returns the TOTP secret and the recovery codes.
+pub async fn enroll_totp(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
     let page = browser.post("/ui/account/authenticator", &[]).await.expect(200);
     assert_eq!(page.header("cache-control"), "no-store");
     let page = html(&page);
@@ -45,8 +45,8 @@ pub async fn turn_on(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
 }
 
 #[tokio::test]
-async fn a_password_alone_opens_nothing_once_an_app_is_on() {
-    let world = World::plain().await;
+async fn password_alone_is_insufficient_after_totp_enrollment() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let mut browser = Browser::new(&world);
     let first = browser.get("/ui/account").await.expect(303);
@@ -54,7 +54,7 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
     let signed_in = html(&browser.password("bob").await.expect(200));
     assert!(signed_in.contains("0;url=/ui/account\""), "{signed_in}");
     assert!(html(&browser.get("/ui/account").await.expect(200)).contains("Two-factor authentication is off"));
-    let (secret, codes) = turn_on(&mut browser).await;
+    let (secret, codes) = enroll_totp(&mut browser).await;
     assert_eq!(codes.len(), 8);
     let account = html(&browser.get("/ui/account").await.expect(200));
     assert!(account.contains("You have 8 recovery codes left"), "the browser goes on: {account}");
@@ -75,7 +75,7 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
         html(&other.get(half.header("location")).await.expect(200))
             .contains("code for <b>bob</b> from your authenticator app")
     );
-    // Somebody else may begin anew in the same browser.
+    // Another user can start a new sign-in in the same browser.
     other.get("/ui/sign-in?to=/ui/account").await.expect(200);
     assert!(!other.cookies.contains_key("symbolon_ticket"));
     other.password("bob").await.expect(303);
@@ -88,7 +88,7 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
     // A trusted browser skips the second factor only for apps. The account page asks every time.
     assert!(other.password("bob").await.expect(303).header("location").starts_with("/ui/sign-in/second"));
 
-    // An administrator sees that there is a factor, and never which; and can take it away.
+    // An administrator can see that a factor exists and can remove it, but cannot read it.
     let shown = world.json("GET", "/api/admin/users/bob", None).await.expect(200);
     assert_eq!(shown.json()["has_second_factor"], true);
     let text = BASE32_NOPAD.encode(&secret);
@@ -101,10 +101,10 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
 
 #[tokio::test]
 async fn wrong_codes_count_like_wrong_passwords() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
-    turn_on(&mut browser).await;
+    enroll_totp(&mut browser).await;
     let wrong = |code: &str| json!({ "username": "bob", "password": "alice123", "code": code });
     for _ in 0..9 {
         world.json("POST", "/api/auth/login", Some(wrong("000000"))).await.error(401, "bad_code");
@@ -116,7 +116,7 @@ async fn wrong_codes_count_like_wrong_passwords() {
 #[tokio::test]
 async fn a_passkey_is_added_and_signs_in() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::directory(), &environment).await;
     let mut browser = Browser::new(&world);
     let page = browser.get("/ui/sign-in?to=/ui/account").await.expect(200);
     assert!(html(&page).contains("data-passkey"));
@@ -149,7 +149,7 @@ async fn a_passkey_is_added_and_signs_in() {
 }
 
 /// Bob adds a passkey and signs in with it.
-async fn use_passkey(world: &World, key: &mut SoftwareKey, forged: Option<&SoftwareKey>) {
+async fn use_passkey(world: &TestNode, key: &mut SoftwareKey, forged: Option<&SoftwareKey>) {
     let mut browser = Browser::new(world);
     browser.password("bob").await.expect(200);
     let options = browser.json("/ui/account/passkeys", json!({})).await.expect(200).json();
@@ -168,7 +168,7 @@ async fn use_passkey(world: &World, key: &mut SoftwareKey, forged: Option<&Softw
 #[tokio::test]
 async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::directory(), &environment).await;
     let crypto = symbolon_server::crypto::provider::production();
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let mut keys = Vec::new();
@@ -179,7 +179,7 @@ async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
                 None => tokio::time::sleep(Duration::from_millis(20)).await,
             }
         }
-        let mut keys = keys.into_iter().map(|key| SoftwareKey::further(fill, "id.example", key));
+        let mut keys = keys.into_iter().map(|key| SoftwareKey::with_key(fill, "id.example", key));
         let (mut own, mut forged) = (keys.next().expect("two"), keys.next().expect("two"));
         forged.handle = None;
         use_passkey(&world, &mut own, Some(&forged)).await;
@@ -188,8 +188,8 @@ async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
 }
 
 #[tokio::test]
-async fn people_change_their_password_and_sign_out_everywhere() {
-    let world = World::plain().await;
+async fn user_changes_password_and_signs_out_everywhere() {
+    let world = TestNode::plain().await;
     let (mut here, mut there) = (Browser::new(&world), Browser::new(&world));
     here.password("bob").await.expect(200);
     there.password("bob").await.expect(200);
@@ -209,8 +209,8 @@ async fn people_change_their_password_and_sign_out_everywhere() {
 }
 
 #[tokio::test]
-async fn a_sign_in_never_leads_elsewhere() {
-    let world = World::plain().await;
+async fn sign_in_never_redirects_to_another_site() {
+    let world = TestNode::plain().await;
     for elsewhere in
         ["to=//evil.example", "to=https://evil.example", "to=/ui/\\evil", "to=/authorize", "to=/ui/a&b=c"]
     {
@@ -223,10 +223,10 @@ async fn a_sign_in_never_leads_elsewhere() {
 }
 
 #[tokio::test]
-async fn an_app_hears_of_both_factors_and_loses_access() {
+async fn app_learns_of_both_factors_and_can_lose_access() {
     const APP: &str = "https://app.example/back";
     const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let profile = json!({ "client_name": "Orders <Desk>", "redirect_uris": [APP], "consent_required": true });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
@@ -239,7 +239,7 @@ async fn an_app_hears_of_both_factors_and_loses_access() {
     );
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
-    let (_, codes) = turn_on(&mut browser).await;
+    let (_, codes) = enroll_totp(&mut browser).await;
 
     // The second step keeps the app's request, and the app learns that a second factor was used.
     let mut browser = Browser::new(&world);
@@ -249,12 +249,12 @@ async fn an_app_hears_of_both_factors_and_loses_access() {
     assert!(page.contains(">O</text>") && page.contains(">B</text>"), "the coin has the app and the person: {page}");
     let request = value(&page, "request").replace("&#38;", "&");
     let form = [("request", request.as_str()), ("trust", "on"), ("code", &codes[0])];
-    let next = onward(&browser.post("/ui/sign-in/second", &form).await.expect(200));
+    let next = forward_url(&browser.post("/ui/sign-in/second", &form).await.expect(200));
     let asked = browser.get(&next).await.expect(303);
     let page = html(&browser.get(asked.header("location")).await.expect(200));
     let request = value(&page, "request").replace("&#38;", "&");
     let allowed = browser.post("/ui/consent", &[("request", &request), ("answer", "allow")]).await.expect(200);
-    let back = browser.get(&onward(&allowed)).await.expect(303);
+    let back = browser.get(&forward_url(&allowed)).await.expect(303);
     let (_, code) = back.header("location").split_once("?code=").expect("a code");
     let code = code.split('&').next().expect("it ends");
     let form = format!(
@@ -287,10 +287,10 @@ async fn an_app_hears_of_both_factors_and_loses_access() {
 
 #[tokio::test]
 async fn the_command_asks_for_the_code() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let mut browser = Browser::new(&world);
     browser.password("alice").await.expect(200);
-    let (_, codes) = turn_on(&mut browser).await;
+    let (_, codes) = enroll_totp(&mut browser).await;
     let (url, home) = (format!("http://{}", world.node.address), world.dir.path().to_owned());
     let log_in = async |input: String| {
         let mut command = Command::new("timeout");
@@ -311,18 +311,18 @@ async fn the_command_asks_for_the_code() {
 }
 
 #[tokio::test]
-async fn tokens_for_a_password_are_for_those_who_have_nothing_else() {
+async fn password_grant_is_limited_to_users_without_a_second_factor() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "a-client")];
-    let world = World::of(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::directory(), &environment).await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
-    turn_on(&mut browser).await;
+    enroll_totp(&mut browser).await;
     let body = json!({ "username": "bob", "password": "alice123" });
     world.json("POST", "/api/login", Some(body)).await.error(401, "second_factor_required");
 }
 
 /// The address to which a page forwards automatically.
-fn onward(page: &Answer) -> String {
+fn forward_url(page: &TestResponse) -> String {
     let html = html(page).replace("&#38;", "&");
     let (_, next) = html.split_once("0;url=").expect("it goes on");
     next.split('"').next().expect("it ends").to_owned()
@@ -346,7 +346,7 @@ async fn each_factor_change_sends_one_email_and_a_sign_in_sends_none() {
         ("SYMBOLON_MAIL__SERVER", url.as_str()),
         ("SYMBOLON_MAIL__FROM", "login@example.org"),
     ];
-    let world = World::of(dir, &options).await;
+    let world = TestNode::start_in(dir, &options).await;
     world.login("alice", "alice123").await.expect(200);
     let address = json!({ "email": "robert@example.org", "email_verified": true });
     world.json("PATCH", "/api/admin/users/bob", Some(address)).await.expect(204);
@@ -355,7 +355,7 @@ async fn each_factor_change_sends_one_email_and_a_sign_in_sends_none() {
 
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
-    let (_, codes) = turn_on(&mut bob).await;
+    let (_, codes) = enroll_totp(&mut bob).await;
     expect_notification(&mut server, &["app was set up", "recovery codes were created"]).await;
 
     // This rewrites the stored recovery codes. An email about it would arrive before the next one.

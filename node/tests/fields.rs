@@ -1,11 +1,12 @@
-//! A table of fields as people type them: each field has a type, and all spellings of a value give the same result.
+//! Parsing of field values on the command line: each field has a type, and all spellings of a value give the same
+//! result.
 
 use serde_json::{Value, json};
 
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 
 /// Inputs for a client, each with the resulting value in its profile.
-fn of_clients() -> Vec<(&'static str, &'static str, Value)> {
+fn client_cases() -> Vec<(&'static str, &'static str, Value)> {
     let (one, two) = ("https://a.example/back", "https://b.example/back");
     let both = json!([one, two]);
     vec![
@@ -61,7 +62,7 @@ fn of_clients() -> Vec<(&'static str, &'static str, Value)> {
 }
 
 /// Inputs for a claim, each with the stored value and, unless it is a list, the type that apps receive.
-fn of_claims() -> Vec<(&'static str, Value, Value)> {
+fn claim_cases() -> Vec<(&'static str, Value, Value)> {
     vec![
         ("Night shift", json!(["Night shift"]), json!("text")),
         ("red, dark blue", json!(["red", "dark blue"]), Value::Null),
@@ -78,11 +79,11 @@ fn of_claims() -> Vec<(&'static str, Value, Value)> {
 }
 
 #[test]
-fn every_spelling_of_a_field_gives_what_was_meant() {
-    let node = Solo::start("");
-    node.tells(&["client", "add", "Notes", "client_id=notes", "redirect_uris=https://a.example/back"], "");
-    for (typed, field, expected) in of_clients() {
-        let profile = node.tells(&["client", "set", "notes", typed], "");
+fn every_spelling_of_a_field_parses_to_the_intended_value() {
+    let node = SingleNode::start("");
+    node.run_json(&["client", "add", "Notes", "client_id=notes", "redirect_uris=https://a.example/back"], "");
+    for (typed, field, expected) in client_cases() {
+        let profile = node.run_json(&["client", "set", "notes", typed], "");
         assert_eq!(profile[field], expected, "{typed}");
     }
     let users = [
@@ -96,24 +97,24 @@ fn every_spelling_of_a_field_gives_what_was_meant() {
         ("claims.role=editor,reader", "claims", json!({ "role": ["editor", "reader"] })),
     ];
     let typed: Vec<&str> = users.iter().map(|(typed, ..)| *typed).collect();
-    node.tells(&[&["user", "add", "eva", "--no-password"], typed.as_slice()].concat(), "");
-    let eva = node.tells(&["user", "show", "eva"], "");
+    node.run_json(&[&["user", "add", "eva", "--no-password"], typed.as_slice()].concat(), "");
+    let eva = node.run_json(&["user", "show", "eva"], "");
     for (typed, field, expected) in users {
         assert_eq!(eva[field], expected, "{typed}");
     }
-    for (typed, value, kind) in of_claims() {
-        let eva = node.tells(&["group", "set", "crew", &format!("claims.it={typed}")], "");
+    for (typed, value, kind) in claim_cases() {
+        let eva = node.run_json(&["group", "set", "crew", &format!("claims.it={typed}")], "");
         assert_eq!((&eva["claims"]["it"], &eva["claim_types"]["it"]), (&value, &kind), "{typed}");
     }
-    node.tells(&["group", "add", "editors"], "");
-    node.tells(&["user", "set", "eva", "groups+=editors"], "");
-    assert_eq!(node.tells(&["user", "show", "eva"], "")["groups"], json!(["editors"]));
+    node.run_json(&["group", "add", "editors"], "");
+    node.run_json(&["user", "set", "eva", "groups+=editors"], "");
+    assert_eq!(node.run_json(&["user", "show", "eva"], "")["groups"], json!(["editors"]));
 }
 
 #[test]
-fn a_wrong_field_is_refused_with_what_would_be_right() {
-    let node = Solo::start("");
-    node.tells(&["client", "add", "Notes", "client_id=notes", "redirect_uris=https://a.example/back"], "");
+fn invalid_field_is_rejected_with_a_hint() {
+    let node = SingleNode::start("");
+    node.run_json(&["client", "add", "Notes", "client_id=notes", "redirect_uris=https://a.example/back"], "");
     let cases = [
         (vec!["client", "set", "notes", "redirect_uri=https://a.example/"], "did you mean redirect_uris?"),
         (vec!["client", "set", "notes", "colour=red"], "unknown field colour"),
@@ -140,9 +141,9 @@ fn a_wrong_field_is_refused_with_what_would_be_right() {
         (vec!["group", "add", "admins"], "already exists"),
     ];
     for (typed, expected) in cases {
-        let said = node.refuses(&typed);
+        let said = node.run_failing(&typed);
         assert!(said.contains(expected) && said.len() < 400, "{typed:?}: {said}");
     }
-    let warned = node.runs(&["client", "set", "notes", "scope=nosuch"], "");
+    let warned = node.run(&["client", "set", "notes", "scope=nosuch"], "");
     assert!(String::from_utf8_lossy(&warned.stderr).contains("scope nosuch does not exist"));
 }

@@ -13,7 +13,7 @@ use symbolon_core::crdt::{Digest, Hlc};
 use symbolon_core::replica::{Row, Table, WriteId};
 use symbolon_core::wire::row::{self, META_KEY, Meta};
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::{Report, Storage, StoreError};
+use symbolon_server::runtime::ports::{Storage, StoreError, StoreReport};
 use symbolon_server::storage::store::{SqliteStorage, write_peers};
 use tempfile::TempDir;
 
@@ -235,7 +235,7 @@ async fn damage_that_only_a_commit_finds_is_reported_as_damage() {
     let (files, (sender, mut reports)) = (Files::new(&database, &[]), tokio::sync::mpsc::unbounded_channel());
     let (store, _) = files.storage().open(sender).expect("starting does not read the audit log");
     store.commit(WriteId(1), vec![Row { table: Table::Audit, key: vec![0; 8], value: Some(b"{}".to_vec()) }]);
-    assert_eq!(reports.recv().await, Some(Report::Scrubbed { sound: false }));
+    assert_eq!(reports.recv().await, Some(StoreReport::Scrubbed { sound: false }));
     store.close().await;
 }
 

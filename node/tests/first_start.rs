@@ -1,4 +1,5 @@
-//! `symbolon serve` in an empty directory: one page behind one link, and then a node on the same port. Driven over HTTP, as a browser does.
+//! First-time setup over HTTP: `symbolon serve` in an empty directory serves the setup page behind a secret link, and
+//! then runs the new node on the same port.
 
 use std::fs::Permissions;
 use std::io::{BufRead, BufReader};
@@ -14,28 +15,28 @@ use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
 use symbolon_core::time::Wall;
+use symbolon_server::setup::deployment::SYSTEM_DIRS;
 use symbolon_server::setup::first_start::link::LinkKey;
-use symbolon_server::setup::own_command::OF_MACHINE;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
 use crate::common::trio::{eventually, with_input};
-use crate::common::{Answer, FORM, PATIENCE, Process, at, free_address, symbolon};
+use crate::common::{FORM, Process, TEST_TIMEOUT, TestResponse, at, free_address, symbolon};
 
 const PASSWORD: &str = "correct horse 7";
 /// The fixed part of a setup link, which precedes the token.
 const TOKEN: &str = "/ui/setup?token=";
 
 /// A node's directory, and the process that serves it.
-struct Place {
+struct SetupFixture {
     dir: TempDir,
     listen: SocketAddr,
     environment: Vec<(&'static str, String)>,
     process: Option<Process>,
 }
 
-impl Place {
-    fn new(environment: &[(&'static str, &str)]) -> Place {
+impl SetupFixture {
+    fn new(environment: &[(&'static str, &str)]) -> SetupFixture {
         let listen = free_address();
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::create_dir_all(dir.path().join("node/lost+found")).expect("our directory");
@@ -45,7 +46,7 @@ impl Place {
             ("SYMBOLON_HTTP__PLAIN", "true".to_owned()),
         ];
         all.extend(environment.iter().map(|(name, value)| (*name, (*value).to_owned())));
-        Place { dir, listen, environment: all, process: None }
+        SetupFixture { dir, listen, environment: all, process: None }
     }
 
     fn home(&self) -> std::path::PathBuf {
@@ -70,29 +71,29 @@ impl Place {
     }
 
     /// Starts the server for a node that needs no setup.
-    fn serve_on(&mut self) {
+    fn serve_existing(&mut self) {
         let mut command = self.command(&["serve"]);
         command.stdout(Stdio::null()).stderr(Stdio::null());
         self.process = Some(Process(command.spawn().expect("the binary runs")));
     }
 
     /// Runs a command, and returns its exit code and all its output.
-    fn runs(&self, arguments: &[&str]) -> (Option<i32>, String) {
+    fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
         let done = self.command(arguments).output().expect("the binary runs");
         let said = [done.stdout, done.stderr].concat();
         (done.status.code(), String::from_utf8_lossy(&said).into_owned())
     }
 
-    async fn send(&self, request: Request<Full<Bytes>>) -> Answer {
+    async fn send(&self, request: Request<Full<Bytes>>) -> TestResponse {
         let exchange = async {
             let stream = TcpStream::connect(self.listen).await.expect("it listens");
             let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.expect("HTTP");
             tokio::spawn(connection);
             let (head, body) = sender.send_request(request).await.expect("an answer").into_parts();
             let body = body.collect().await.expect("a body").to_bytes();
-            Answer { status: head.status.as_u16(), headers: head.headers, body }
+            TestResponse { status: head.status.as_u16(), headers: head.headers, body }
         };
-        tokio::time::timeout(PATIENCE, exchange).await.expect("in time")
+        tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("in time")
     }
 
     fn request(&self, method: &str, path: &str) -> hyper::http::request::Builder {
@@ -100,11 +101,11 @@ impl Place {
         Request::builder().method(method).uri(path).header(HOST, host).header(ACCEPT, "text/html")
     }
 
-    async fn get(&self, path: &str) -> Answer {
+    async fn get(&self, path: &str) -> TestResponse {
         self.send(self.request("GET", path).body(Full::default()).expect("a request")).await
     }
 
-    async fn fill_in(&self, token: &str, fields: &[(&str, &str)]) -> Answer {
+    async fn fill_in(&self, token: &str, fields: &[(&str, &str)]) -> TestResponse {
         let form = serde_urlencoded::to_string(fields).expect("text");
         let request = self.request("POST", &format!("{TOKEN}{token}")).header(CONTENT_TYPE, FORM);
         self.send(request.body(Full::from(form)).expect("a request")).await
@@ -122,13 +123,13 @@ impl Place {
         answer.status == 200 && !answer.header("set-cookie").is_empty()
     }
 
-    async fn is_ready(&self) {
+    async fn wait_until_ready(&self) {
         let ready = async {
             while self.get("/readyz").await.status != 200 {
                 tokio::time::sleep(std::time::Duration::from_millis(100)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, ready).await.expect("a lone node gets ready");
+        tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("a lone node gets ready");
     }
 
     fn issuer(&self) -> String {
@@ -142,24 +143,24 @@ fn token(link: &str) -> String {
     link.split_once(TOKEN).expect("a link").1.trim().to_owned()
 }
 
-fn said(answer: &Answer) -> String {
+fn body_text(answer: &TestResponse) -> String {
     String::from_utf8_lossy(&answer.body).into_owned()
 }
 
 #[tokio::test]
-async fn a_link_makes_a_node_on_the_same_port() {
-    let mut place = Place::new(&[]);
+async fn setup_link_creates_a_node_on_the_same_port() {
+    let mut place = SetupFixture::new(&[]);
     let token = place.serve();
     place.get("/livez").await.expect(200);
     let ready = place.get("/readyz").await.expect(503).json();
     assert_eq!(ready["reasons"][0]["name"], "not_set_up", "{ready}");
-    assert!(said(&place.get("/").await.expect(503)).contains("symbolon setup"));
+    assert!(body_text(&place.get("/").await.expect(503)).contains("symbolon setup"));
     let program = Request::get("/.well-known/openid-configuration").header(HOST, "localhost");
     place.send(program.body(Full::default()).expect("a request")).await.error(503, "not_set_up");
-    let (code, told) = place.runs(&["user", "list"]);
+    let (code, told) = place.run(&["user", "list"]);
     assert!(code == Some(1) && told.contains("open the link that `symbolon setup` prints"), "{told}");
 
-    let page = said(&place.get(&format!("{TOKEN}{token}")).await.expect(200));
+    let page = body_text(&place.get(&format!("{TOKEN}{token}")).await.expect(200));
     assert!(page.contains(&format!("value=\"{}\"", place.own_address())), "{page}");
     assert!(!place.home().join("identity.key").exists(), "nothing can be signed yet");
 
@@ -177,30 +178,30 @@ async fn a_link_makes_a_node_on_the_same_port() {
         ([("address", &address), ("name", "admin"), ("password", PASSWORD), ("again", "other")], "do not match"),
     ];
     for (fields, why) in wrong {
-        let page = said(&place.fill_in(&token, &fields).await.expect(400));
+        let page = body_text(&place.fill_in(&token, &fields).await.expect(400));
         assert!(page.contains(why) && !page.contains(PASSWORD), "{why}: {page}");
     }
     let right = [("address", &*address), ("name", " Eva "), ("password", PASSWORD)];
     let answer = place.fill_in(&token, &right).await.expect(303);
     assert_eq!(answer.header("location"), "sign-in?to=/ui/?done=setup");
     for (to, is_first) in [("/ui/?done=setup", true), ("/ui/", false)] {
-        let page = said(&place.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
+        let page = body_text(&place.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
         assert_eq!(page.contains("This server is set up."), is_first, "{page}");
     }
-    place.is_ready().await;
+    place.wait_until_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await);
     assert_eq!(place.issuer(), address);
-    assert!(place.runs(&["user", "list"]).1.contains("eva"), "commands find the node");
-    assert_eq!(place.runs(&["config", "check"]).0, Some(0), "this one, too");
+    assert!(place.run(&["user", "list"]).1.contains("eva"), "commands find the node");
+    assert_eq!(place.run(&["config", "check"]).0, Some(0), "this one, too");
     // The setup link is no longer valid, even in a browser that has the page open.
     place.get(&format!("{TOKEN}{token}")).await.expect(410);
     place.fill_in(&token, &right).await.expect(410);
-    assert!(place.runs(&["setup"]).1.contains("already set up"));
+    assert!(place.run(&["setup"]).1.contains("already set up"));
 
     place.process = None;
-    place.serve_on();
+    place.serve_existing();
     eventually("it serves again", || std::net::TcpStream::connect(place.listen).is_ok());
-    place.is_ready().await;
+    place.wait_until_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await, "it is the same node");
     let left: Vec<_> =
         std::fs::read_dir(place.home()).expect("it is there").flatten().map(|one| one.file_name()).collect();
@@ -208,8 +209,8 @@ async fn a_link_makes_a_node_on_the_same_port() {
 }
 
 #[test]
-fn the_command_for_another_link_names_a_directory_that_it_would_not_find() {
-    let mut place = Place::new(&[]);
+fn command_for_a_new_link_includes_a_nondefault_directory() {
+    let mut place = SetupFixture::new(&[]);
     let home = at(place.dir.path(), "elsewhere");
     let mut command = place.command(&["serve", "--dir", &home]);
     command.env_remove("SYMBOLON_DIR").stdout(Stdio::piped()).stderr(Stdio::null());
@@ -224,10 +225,10 @@ fn the_command_for_another_link_names_a_directory_that_it_would_not_find() {
 fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
     for (arguments, is_default) in [(&["serve"][..], true), (&["serve", "--dir", "node"], false)] {
         // `serve` would start a node that is installed on this machine instead.
-        if is_default && OF_MACHINE.iter().any(|dir| Path::new(dir).join("symbolon.toml").exists()) {
+        if is_default && SYSTEM_DIRS.iter().any(|dir| Path::new(dir).join("symbolon.toml").exists()) {
             continue;
         }
-        let mut place = Place::new(&[]);
+        let mut place = SetupFixture::new(&[]);
         let mut command = place.command(arguments);
         command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", place.dir.path());
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary runs");
@@ -243,8 +244,8 @@ fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
 }
 
 #[tokio::test]
-async fn only_a_good_link_opens_the_page() {
-    let mut place = Place::new(&[]);
+async fn setup_page_requires_a_valid_link() {
+    let mut place = SetupFixture::new(&[]);
     let token = place.serve();
     let key = LinkKey::read(&place.home()).expect("it is readable").expect("a process waits");
     let (begun, now) = (Wall(1_000), Wall(u64::from_str_radix(&token[..8], 16).expect("a time") * 1000 - 1));
@@ -253,7 +254,7 @@ async fn only_a_good_link_opens_the_page() {
     let later = format!("f{}", &token[1..]);
     for bad in ["", "x", "ä", &expired, &altered, &later, &token[8..]] {
         let bad = serde_urlencoded::to_string([("", bad)]).expect("text").trim_start_matches('=').to_owned();
-        let page = said(&place.get(&format!("{TOKEN}{bad}")).await.expect(403));
+        let page = body_text(&place.get(&format!("{TOKEN}{bad}")).await.expect(403));
         assert!(page.contains("This link has expired"), "{bad}: {page}");
         let filled = [("address", "https://id.example"), ("name", "thief"), ("password", PASSWORD)];
         place.fill_in(&bad, &filled).await.expect(403);
@@ -261,7 +262,7 @@ async fn only_a_good_link_opens_the_page() {
     assert!(key.admits(&token, now), "until its last moment");
     place.get("/ui/setup").await.expect(403);
 
-    let (code, another) = place.runs(&["setup"]);
+    let (code, another) = place.run(&["setup"]);
     assert_eq!(code, Some(0), "{another}");
     place.get(&format!("{TOKEN}{}", self::token(&another))).await.expect(200);
 
@@ -271,7 +272,7 @@ async fn only_a_good_link_opens_the_page() {
     assert!(String::from_utf8_lossy(&second.stderr).contains("another process"), "{second:?}");
 
     place.process = None;
-    assert!(place.runs(&["setup"]).1.contains("no server is running"), "nobody would answer");
+    assert!(place.run(&["setup"]).1.contains("no server is running"), "nobody would answer");
     let newer = place.serve();
     place.get(&format!("{TOKEN}{token}")).await.expect(403);
     place.get(&format!("{TOKEN}{newer}")).await.expect(200);
@@ -282,8 +283,8 @@ fn token_of(key: &LinkKey, now: Wall) -> String {
 }
 
 #[tokio::test]
-async fn of_two_browsers_one_makes_the_node() {
-    let mut place = Place::new(&[]);
+async fn only_one_of_two_browsers_completes_setup() {
+    let mut place = SetupFixture::new(&[]);
     let token = place.serve();
     let address = place.own_address();
     let one = [("address", &*address), ("name", "eva"), ("password", PASSWORD)];
@@ -292,15 +293,15 @@ async fn of_two_browsers_one_makes_the_node() {
     let mut statuses = [one.status, other.status];
     statuses.sort_unstable();
     assert_eq!(statuses, [303, 410]);
-    place.is_ready().await;
+    place.wait_until_ready().await;
     let names = if one.status == 303 { ["eva", "ivo"] } else { ["ivo", "eva"] };
     assert!(place.signs_in(names[0], PASSWORD).await && !place.signs_in(names[1], PASSWORD).await);
 }
 
 /// After a power cut at any moment, the server comes back with either the setup page or the complete node.
 #[tokio::test]
-async fn who_is_interrupted_goes_on() {
-    let mut place = Place::new(&[]);
+async fn interrupted_setup_recovers_after_restart() {
+    let mut place = SetupFixture::new(&[]);
     let token = place.serve();
     let address = place.own_address();
     let fields = [("address", &*address), ("name", "eva"), ("password", PASSWORD)];
@@ -317,9 +318,9 @@ async fn who_is_interrupted_goes_on() {
     };
     // Simulate a crash while the files were being moved into place.
     back("setup.done", &["users.toml", "identity.key"]);
-    place.serve_on();
+    place.serve_existing();
     eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
-    place.is_ready().await;
+    place.wait_until_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await);
     place.process = None;
     // Simulate a crash before all files were written.
@@ -332,14 +333,14 @@ async fn who_is_interrupted_goes_on() {
 }
 
 #[tokio::test]
-async fn an_address_from_the_environment_stays() {
-    let mut place = Place::new(&[("SYMBOLON_ISSUER", "https://id.example.org")]);
+async fn setup_keeps_the_address_from_the_environment() {
+    let mut place = SetupFixture::new(&[("SYMBOLON_ISSUER", "https://id.example.org")]);
     let token = place.serve();
-    let page = said(&place.get(&format!("{TOKEN}{token}")).await.expect(200));
+    let page = body_text(&place.get(&format!("{TOKEN}{token}")).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\"") && page.contains("readonly"), "{page}");
     let fields = [("address", "https://other.example"), ("name", "eva"), ("password", PASSWORD)];
     place.fill_in(&token, &fields).await.expect(303);
-    place.is_ready().await;
+    place.wait_until_ready().await;
     assert_eq!(place.issuer(), "https://id.example.org");
     // A command that another user of this machine runs lacks the server's environment.
     let listed = symbolon(&["--config", &at(&place.home(), "symbolon.toml"), "user", "list"]);
@@ -347,59 +348,59 @@ async fn an_address_from_the_environment_stays() {
 }
 
 #[tokio::test]
-async fn a_proxy_in_front_tells_the_address() {
-    let mut place = Place::new(&[("SYMBOLON_HTTP__PROXIES", "127.0.0.1")]);
+async fn setup_takes_the_address_from_a_reverse_proxy() {
+    let mut place = SetupFixture::new(&[("SYMBOLON_HTTP__PROXIES", "127.0.0.1")]);
     let token = place.serve();
-    let request = self::request_of_a_proxy(&place, &token);
-    let page = said(&place.send(request).await.expect(200));
+    let request = self::proxied_request(&place, &token);
+    let page = body_text(&place.send(request).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\""), "{page}");
     assert!(page.contains("href=\"../ui/assets/symbolon.css\"") && page.contains("action=\"setup?token="), "{page}");
     place.get("/ui/assets/symbolon.css").await.expect(200);
 }
 
-fn request_of_a_proxy(place: &Place, token: &str) -> Request<Full<Bytes>> {
+fn proxied_request(place: &SetupFixture, token: &str) -> Request<Full<Bytes>> {
     let request = place.request("GET", &format!("{TOKEN}{token}"));
     let request = request.header("x-forwarded-proto", "https").header("x-forwarded-host", "ID.example.org:443");
     request.body(Full::default()).expect("a request")
 }
 
 #[tokio::test]
-async fn a_configuration_that_was_there_first_stays() {
-    let mut place = Place::new(&[]);
+async fn setup_keeps_an_existing_configuration() {
+    let mut place = SetupFixture::new(&[]);
     // systemd passes the directory in this variable, and a unit may have several.
     place.environment[0] = ("STATE_DIRECTORY", format!("{}:/nowhere", at(place.dir.path(), "node")));
     let config = place.home().join("symbolon.toml");
     let text = "[cluster]\nissuer = \"https://id.example.org\"\n";
     std::fs::write(&config, text).expect("our directory");
-    let (code, told) = place.runs(&["serve"]);
+    let (code, told) = place.run(&["serve"]);
     assert!(code == Some(1) && told.contains("file = \"users.toml\""), "{told}");
     let text = format!("{text}[users]\nfile = \"people.toml\"\n");
     std::fs::write(&config, &text).expect("our directory");
     let token = place.serve();
     place.fill_in(&token, &[("name", "eva"), ("password", PASSWORD)]).await.expect(303);
-    place.is_ready().await;
+    place.wait_until_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await);
     assert_eq!(std::fs::read_to_string(&config).expect("it is there"), text);
 }
 
 #[test]
-fn what_is_no_empty_directory_is_left_alone() {
-    let place = Place::new(&[]);
+fn setup_does_not_modify_a_nonempty_directory() {
+    let place = SetupFixture::new(&[]);
     std::fs::write(place.home().join("notes.txt"), "mine").expect("our directory");
-    let (code, told) = place.runs(&["serve"]);
+    let (code, told) = place.run(&["serve"]);
     assert!(code == Some(2) && told.contains("notes.txt"), "{told}");
     // A node that lost its configuration is still a node.
     std::fs::remove_file(place.home().join("notes.txt")).expect("it is there");
     std::fs::write(place.home().join("identity.key"), "lost its friends").expect("our directory");
-    let (code, told) = place.runs(&["serve"]);
+    let (code, told) = place.run(&["serve"]);
     assert!(code == Some(2) && told.contains("identity.key"), "{told}");
-    let missing = place.runs(&["serve", "--config", &at(&place.home(), "symbolon.toml")]);
+    let missing = place.run(&["serve", "--config", &at(&place.home(), "symbolon.toml")]);
     assert!(missing.0 == Some(2) && missing.1.contains("cannot be read"), "{missing:?}");
 }
 
 #[tokio::test]
 async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_it() {
-    let mut place = Place::new(&[]);
+    let mut place = SetupFixture::new(&[]);
     let (home, backup) = (at(place.dir.path(), "node"), at(place.dir.path(), "node.tar"));
     let key = at(place.dir.path(), "key");
     std::fs::write(&key, "a passphrase for the backup").expect("our directory");
@@ -407,8 +408,8 @@ async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_i
     let token = place.serve();
     let address = place.own_address();
     place.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
-    place.is_ready().await;
-    let (code, output) = place.runs(&["backup", &backup, "--key-file", &key]);
+    place.wait_until_ready().await;
+    let (code, output) = place.run(&["backup", &backup, "--key-file", &key]);
     assert_eq!(code, Some(0), "{output}");
 
     // The machine is reinstalled, and its service waits for setup.
@@ -417,27 +418,27 @@ async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_i
     place.serve();
     let restore = ["restore", &backup, "--key-file", &key, "--force"];
     for (command, expected) in [(&restore[..], 1), (&[&restore[..], &[&*home]].concat(), 1), (&["init", &home], 2)] {
-        let (code, output) = place.runs(command);
+        let (code, output) = place.run(command);
         assert!(code == Some(expected) && output.contains("stop it first"), "{command:?}: {output}");
         assert!(!place.home().join("identity.key").exists(), "{command:?}");
     }
 
     place.process = None;
-    let (code, output) = place.runs(&restore);
+    let (code, output) = place.run(&restore);
     assert_eq!(code, Some(0), "{output}");
-    place.serve_on();
+    place.serve_existing();
     eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
-    place.is_ready().await;
+    place.wait_until_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await);
 }
 
 #[tokio::test]
 async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins() {
-    let mut first = Place::new(&[]);
+    let mut first = SetupFixture::new(&[]);
     let token = first.serve();
     let address = first.own_address();
     first.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
-    first.is_ready().await;
+    first.wait_until_ready().await;
     let config = at(&first.home(), "symbolon.toml");
     let invite = || with_input(&["--config", &config, "node", "invite"], "");
     let made = invite();
@@ -452,16 +453,16 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     );
 
     // The second server already showed its setup page before it got the invitation.
-    let mut second = Place::new(&[]);
+    let mut second = SetupFixture::new(&[]);
     second.serve();
     second.process = None;
     second.environment.push(("SYMBOLON_JOIN", invitation.trim().to_owned()));
-    second.serve_on();
+    second.serve_existing();
     eventually("it joins", || std::net::TcpStream::connect(second.listen).is_ok());
-    second.is_ready().await;
+    second.wait_until_ready().await;
     assert_eq!(second.issuer(), address);
     assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
-    let (_, listed) = first.runs(&["node", "list"]);
+    let (_, listed) = first.run(&["node", "list"]);
     assert_eq!(listed.matches("member").count(), 2, "{listed}");
     // The cluster key works: it readmits all members.
     let key =
@@ -478,8 +479,8 @@ const PROGRAMS: [(&str, &str); 4] = [
     ("hostname", "echo \"$HERE 192.0.2.7\""),
 ];
 
-impl Place {
-    /// Runs a command in a shell, as somebody who copied it from a page.
+impl SetupFixture {
+    /// Builds a shell invocation of a command that was copied from a page.
     fn paste(&self, command: &str) -> Command {
         let bin = self.dir.path().join("bin");
         std::fs::create_dir_all(&bin).expect("our directory");
@@ -507,12 +508,12 @@ fn commands(page: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
-    let mut first = Place::new(&[]);
+async fn commands_copied_from_the_page_add_a_second_node() {
+    let mut first = SetupFixture::new(&[]);
     let token = first.serve();
     let address = first.own_address();
     first.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
-    first.is_ready().await;
+    first.wait_until_ready().await;
     let form = serde_urlencoded::to_string([("username", "eva"), ("password", PASSWORD)]).expect("text");
     let request = first.request("POST", "/ui/sign-in").header(CONTENT_TYPE, FORM);
     let signed_in = first.send(request.body(Full::from(form)).expect("a request")).await.expect(200);
@@ -522,7 +523,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     let open = async |method: &str, path: &str| {
         let request = first.request(method, path).header("cookie", &cookies).header("origin", &address);
         let request = request.header(CONTENT_TYPE, FORM).body(Full::default()).expect("a request");
-        said(&first.send(request).await.expect(200))
+        body_text(&first.send(request).await.expect(200))
     };
     let page = async |method: &str| open(method, "/ui/nodes/invite").await;
     let has_open_invitation = async || open("GET", "/ui/nodes").await.contains("id=\"invitations\"");
@@ -536,7 +537,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     assert!(again.status.code() == Some(1) && again.stdout.is_empty(), "the key is never replaced: {again:?}");
     assert!(page("GET").await.contains("Create invitation"));
 
-    let mut second = Place::new(&[]);
+    let mut second = SetupFixture::new(&[]);
     let all = commands(&page("POST").await);
     assert!(has_open_invitation().await);
     let by_package = all.iter().find(|command| command.contains("/etc/default/symbolon")).expect("there is one");
@@ -547,14 +548,14 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     assert_eq!(*reached, format!("SYMBOLON_HTTP__ADDRESS=https://{}", second.listen));
     let invitation = join.strip_prefix("SYMBOLON_JOIN=").expect("the invitation");
     second.environment.push(("SYMBOLON_JOIN", invitation.to_owned()));
-    second.serve_on();
+    second.serve_existing();
     eventually("it joins", || std::net::TcpStream::connect(second.listen).is_ok());
-    second.is_ready().await;
+    second.wait_until_ready().await;
     assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
     assert!(!has_open_invitation().await, "the only invitation was used");
 
     // The command for the bare binary names a fixed port, which may be in use on this machine.
-    let mut third = Place::new(&[]);
+    let mut third = SetupFixture::new(&[]);
     let all = commands(&page("POST").await);
     let by_program = all[0].replace(":8443", "");
     assert!(by_program.starts_with("symbolon serve --listen "), "this node runs in the same way: {by_program}");
@@ -562,16 +563,16 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     third.process =
         Some(Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("there is a shell")));
     eventually("it joins", || std::net::TcpStream::connect(third.listen).is_ok());
-    third.is_ready().await;
+    third.wait_until_ready().await;
     assert!(third.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
 
     // A node that leaves stays listed, in the console as in `symbolon status`.
-    assert_eq!(second.runs(&["node", "leave", "--yes"]).0, Some(0));
-    eventually("its status is `left`", || first.runs(&["status", "--json"]).1.contains("\"health\": \"left\""));
+    assert_eq!(second.run(&["node", "leave", "--yes"]).0, Some(0));
+    eventually("its status is `left`", || first.run(&["status", "--json"]).1.contains("\"health\": \"left\""));
     let listed = async {
         while open("GET", "/ui/nodes").await.matches("data-status=\"left\"").count() != 1 {
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, listed).await.expect("the Nodes page lists it once");
+    tokio::time::timeout(TEST_TIMEOUT, listed).await.expect("the Nodes page lists it once");
 }

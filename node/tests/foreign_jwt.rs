@@ -46,7 +46,7 @@ fn a_resource_server_needs_the_key_set_alone() {
 }
 
 #[test]
-fn it_refuses_what_was_changed_or_is_for_another() {
+fn modified_token_or_wrong_audience_is_rejected() {
     let world = World::new();
     let token = world.issued("").access_token;
     let set = published(&world);
@@ -60,7 +60,7 @@ fn it_refuses_what_was_changed_or_is_for_another() {
 }
 
 #[test]
-fn it_names_our_keys_as_we_do() {
+fn library_computes_the_same_key_ids() {
     let world = World::new();
     for key in published(&world).keys {
         let thumbprint = key.thumbprint(jsonwebtoken::jwk::ThumbprintHash::SHA256).expect("a thumbprint");

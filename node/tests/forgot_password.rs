@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use tokio::time::{Duration, sleep, timeout};
 
 use crate::common::browser::{Browser, ISSUER};
-use crate::common::smtp::{Arrived, PLAIN, Smtp};
-use crate::common::{self, Answer, FORM, World, directory};
+use crate::common::smtp::{PLAIN, ReceivedMail, Smtp};
+use crate::common::{self, FORM, TestNode, TestResponse, directory};
 
 const PAGE: &str = "/ui/forgot-password";
 
 /// A node with a mail server, and alice signed in.
-async fn world(more: &[(&str, &str)]) -> (World, Smtp) {
+async fn world(more: &[(&str, &str)]) -> (TestNode, Smtp) {
     let dir = directory();
     let server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
@@ -23,31 +23,31 @@ async fn world(more: &[(&str, &str)]) -> (World, Smtp) {
         ("SYMBOLON_MAIL__FROM", "Example <login@example.org>"),
         ("SYMBOLON_PAGES__NAME", "Example"),
     ];
-    let world = World::of(dir, &[&mail, more].concat()).await;
+    let world = TestNode::start_in(dir, &[&mail, more].concat()).await;
     world.login("alice", "alice123").await.expect(200);
     (world, server)
 }
 
-async fn add(world: &World, user: &str, profile: Value) {
+async fn add(world: &TestNode, user: &str, profile: Value) {
     let mut body = json!({ "username": user, "email": format!("{user}@example.org"), "email_verified": true });
     body.as_object_mut().expect("an object").extend(profile.as_object().expect("an object").clone());
     world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
 }
 
 /// Sends the form of the page, in a browser that reads this language.
-async fn ask(world: &World, name: &str, language: &str) -> Answer {
+async fn request_reset(world: &TestNode, name: &str, language: &str) -> TestResponse {
     let form = serde_urlencoded::to_string([("request", "to=/ui/account"), ("username", name)]).expect("pairs");
     let request = Request::post(PAGE).header("content-type", FORM).header("accept-language", language);
     let request = request.header("origin", world.settings.issuer.clone());
     world.send(request.body(Full::from(form)).expect("a request")).await
 }
 
-fn text(answer: &Answer) -> String {
+fn text(answer: &TestResponse) -> String {
     String::from_utf8(answer.body.to_vec()).expect("text")
 }
 
 /// Waits for `count` audit lines about reset requests. Returns the subject of each, and why no mail was sent.
-async fn trail(world: &World, count: usize) -> Vec<(String, String)> {
+async fn audited_requests(world: &TestNode, count: usize) -> Vec<(String, String)> {
     let told = async {
         loop {
             let trail = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
@@ -60,18 +60,18 @@ async fn trail(world: &World, count: usize) -> Vec<(String, String)> {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(common::PATIENCE, told).await.expect("in time")
+    timeout(common::TEST_TIMEOUT, told).await.expect("in time")
 }
 
 #[tokio::test]
-async fn whoever_forgot_their_password_gets_a_link_by_mail() {
+async fn user_receives_a_reset_link_by_mail() {
     let (world, mut server) = world(&[]).await;
     add(&world, "eva", json!({ "password": "a long enough one", "name": "Eva" })).await;
     let page = text(&world.get("/ui/sign-in?to=/ui/account").await.expect(200));
     assert!(page.contains("<a href=\"/ui/forgot-password?to=/ui/account\">Forgot your password?</a>"), "{page}");
     let page = text(&world.get("/ui/forgot-password?to=/ui/account").await.expect(200));
     assert!(page.contains("name=\"request\" value=\"to=/ui/account\""), "{page}");
-    ask(&world, " EVA@example.org ", "").await.expect(200);
+    request_reset(&world, " EVA@example.org ", "").await.expect(200);
     let arrived = server.next().await;
     assert_eq!(
         (&*arrived.to, &*arrived.header("Subject")),
@@ -85,12 +85,12 @@ async fn whoever_forgot_their_password_gets_a_link_by_mail() {
     );
     assert!(plain.contains(&format!("Choose a password:\n{link}")), "{plain}");
     assert!(html.contains(&format!("<a href=\"{link}")) && html.contains("account <b>eva</b>"), "{html}");
-    assert_eq!(trail(&world, 1).await, [("eva".to_owned(), String::new())]);
+    assert_eq!(audited_requests(&world, 1).await, [("eva".to_owned(), String::new())]);
 }
 
 /// Only an administrator can reset an administrator's password. Nobody can tell from outside for whom a mail was sent.
 #[tokio::test]
-async fn the_page_tells_nobody_who_has_an_account() {
+async fn page_does_not_reveal_which_accounts_exist() {
     let (world, mut server) = world(&[]).await;
     let password = "a long enough one";
     add(&world, "eva", json!({ "password": password })).await;
@@ -101,13 +101,13 @@ async fn the_page_tells_nobody_who_has_an_account() {
     let names = ["eva", "dora", "gone", "chief", "nobody", "hunter2"];
     let mut pages = Vec::new();
     for name in names {
-        let answer = ask(&world, name, "").await.expect(200);
+        let answer = request_reset(&world, name, "").await.expect(200);
         let headers: Vec<String> = answer.headers.keys().map(ToString::to_string).collect();
         pages.push((text(&answer).replace(name, "NAME"), headers));
     }
     assert!(pages.iter().all(|page| *page == pages[0]), "{pages:?}");
     assert!(pages[0].0.contains("If an account exists for <b>NAME</b>"), "{pages:?}");
-    let mut told = trail(&world, names.len()).await;
+    let mut told = audited_requests(&world, names.len()).await;
     told.sort();
     let subjects: Vec<&str> = told.iter().map(|(subject, _)| subject.as_str()).collect();
     assert_eq!(subjects, ["", "", "chief", "dora", "eva", "gone"], "what was typed for nobody is written nowhere");
@@ -117,14 +117,14 @@ async fn the_page_tells_nobody_who_has_an_account() {
 }
 
 #[tokio::test]
-async fn one_person_gets_a_few_mails_however_they_are_called() {
+async fn reset_mails_are_limited_per_user_across_aliases() {
     let (world, mut server) = world(&[("SYMBOLON_HTTP__DIRECT", "true")]).await;
     add(&world, "eva", json!({ "password": "a long enough one" })).await;
     let names = ["eva", "EVA", "eva@example.org", "Eva ", "eva"];
     for name in names {
-        ask(&world, name, "").await.expect(200);
+        request_reset(&world, name, "").await.expect(200);
     }
-    let refused = trail(&world, names.len())
+    let refused = audited_requests(&world, names.len())
         .await
         .into_iter()
         .filter(|(_, refused)| refused.contains("too many password reset emails"));
@@ -136,13 +136,13 @@ async fn one_person_gets_a_few_mails_however_they_are_called() {
     // A caller who asks for many names is rate-limited, whether or not the names exist.
     let mut statuses = Vec::new();
     for name in ["eva", "nobody"].repeat(9) {
-        statuses.push(ask(&world, name, "").await.status);
+        statuses.push(request_reset(&world, name, "").await.status);
     }
     assert!(statuses.starts_with(&[200; 15]) && statuses.ends_with(&[429, 429]), "{statuses:?}");
 }
 
 #[tokio::test]
-async fn mails_repeat_names_as_text_and_speak_the_language_of_their_reader() {
+async fn mails_escape_names_and_use_the_language_of_the_recipient() {
     let dir = tempfile::tempdir().expect("a directory");
     let german = dir.path().join("de.toml");
     let words = "[mail]\nnew_password = \"Neues Passwort für {place}\"\ngreeting = \"Hallo {name}!\"\n";
@@ -152,14 +152,14 @@ async fn mails_repeat_names_as_text_and_speak_the_language_of_their_reader() {
     let password = "a long enough one";
     add(&world, "eva", json!({ "password": password, "name": odd })).await;
     add(&world, "jan", json!({ "password": password, "name": "Jan", "locale": "de_CH" })).await;
-    ask(&world, "eva", "it, de;q=0.5").await.expect(200);
-    let arrived: Arrived = server.next().await;
+    request_reset(&world, "eva", "it, de;q=0.5").await.expect(200);
+    let arrived: ReceivedMail = server.next().await;
     assert!(arrived.header("Bcc").is_empty(), "{arrived:?}");
     let [plain, html] = arrived.parts();
     let greeting = "Hallo Eva <script>\"& Bcc: all@example.org Müller xxx";
     assert!(plain.starts_with(greeting) && plain.lines().next().expect("a line").len() < 130, "{plain}");
     assert!(html.contains("lang=\"de\"") && html.contains("Hallo Eva &#60;script&#62;&#34;&#38; Bcc:"), "{html}");
-    ask(&world, "jan", "en").await.expect(200);
+    request_reset(&world, "jan", "en").await.expect(200);
     let arrived = server.next().await;
     assert!(
         arrived.header("Subject").starts_with("=?utf-8?") && arrived.parts()[0].starts_with("Hallo Jan!"),
@@ -170,7 +170,7 @@ async fn mails_repeat_names_as_text_and_speak_the_language_of_their_reader() {
 /// Links made by administrators are mailed too. Links for administrators are not, or the mail server's operator could
 /// become one.
 #[tokio::test]
-async fn people_get_their_invitations_by_mail() {
+async fn users_receive_invitations_by_mail() {
     let (world, mut server) = world(&[]).await;
     add(&world, "eva", json!({ "email_verified": null })).await;
     add(&world, "dora", json!({ "email_verified": false })).await;
@@ -196,7 +196,7 @@ async fn people_get_their_invitations_by_mail() {
 }
 
 #[tokio::test]
-async fn whoever_uses_a_link_from_their_mail_signs_in_with_the_address_from_then_on() {
+async fn using_a_mailed_link_enables_sign_in_by_email_address() {
     let (world, mut server) = world(&[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
     let is_confirmed = async |user: &str| {
         let user = world.json("GET", &format!("/api/admin/users/{user}"), None).await.expect(200).json();
@@ -222,7 +222,9 @@ async fn whoever_uses_a_link_from_their_mail_signs_in_with_the_address_from_then
 #[tokio::test]
 async fn without_mail_the_sign_in_page_says_whom_to_ask() {
     let page = async |help: &str| {
-        let world = World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__HELP", help)]).await;
+        let world =
+            TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__HELP", help)])
+                .await;
         let moved = world.get("/ui/forgot-password?to=/ui/account").await.expect(303);
         assert_eq!(moved.header("location"), "/ui/sign-in?to=/ui/account");
         text(&world.get("/ui/sign-in").await.expect(200))

@@ -7,11 +7,11 @@ use base64::engine::general_purpose::STANDARD;
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::ask::Actor;
 use symbolon_core::login::{CreateAppPassword, OpenSession};
+use symbolon_core::request::Actor;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{Answer, PATIENCE, World, directory};
+use crate::common::{TEST_TIMEOUT, TestNode, TestResponse, directory};
 
 const CHECK: &str = "/forward-auth/wiki/check";
 const WIKI: &str = "https://wiki.example";
@@ -19,9 +19,9 @@ const PASSWORD: &str = "tundra violin oboe 47";
 const NAVIGATE: (&str, &str) = ("sec-fetch-mode", "navigate");
 
 /// A node with the app `wiki` for the group `crew`, and its member eva.
-async fn world(issuer: &str) -> World {
+async fn world(issuer: &str) -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
     let mut eva = json!({ "username": "eva", "name": "Éva 李", "password": PASSWORD, "groups": ["crew"] });
@@ -31,7 +31,7 @@ async fn world(issuer: &str) -> World {
     world
 }
 
-async fn add_wiki(world: &World) {
+async fn add_wiki(world: &TestNode) {
     let origins = ["Wiki.example/", "http://wiki.example:8080"];
     let app =
         json!({ "client_id": "wiki", "client_name": "Wiki", "protect": true, "origins": origins, "for": ["crew"] });
@@ -39,7 +39,7 @@ async fn add_wiki(world: &World) {
 }
 
 /// Sends what a proxy would for a page of the wiki. `headers` add to the forwarded headers, or replace them.
-async fn proxy(world: &World, path: &str, cookie: &str, headers: &[(&str, &str)]) -> Answer {
+async fn proxy(world: &TestNode, path: &str, cookie: &str, headers: &[(&str, &str)]) -> TestResponse {
     let forwarded = [
         ("x-forwarded-proto", "https"),
         ("x-forwarded-host", "wiki.example"),
@@ -54,20 +54,20 @@ async fn proxy(world: &World, path: &str, cookie: &str, headers: &[(&str, &str)]
     world.send(request.body(Full::default()).expect("a request")).await
 }
 
-async fn result(world: &World, cookie: &str, headers: &[(&str, &str)]) -> String {
+async fn result(world: &TestNode, cookie: &str, headers: &[(&str, &str)]) -> String {
     let answer = proxy(world, CHECK, cookie, headers).await;
     format!("{} {}", answer.status, answer.header("symbolon-result"))
 }
 
-fn cookie(answer: &Answer) -> String {
+fn cookie(answer: &TestResponse) -> String {
     answer.header("set-cookie").split(';').next().expect("a pair").to_owned()
 }
 
-fn after<'a>(answer: &'a Answer, prefix: &str) -> &'a str {
+fn after<'a>(answer: &'a TestResponse, prefix: &str) -> &'a str {
     answer.header("location").strip_prefix(prefix).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
-async fn signed_in(world: &World) -> Browser<'_> {
+async fn signed_in(world: &TestNode) -> Browser<'_> {
     let mut browser = Browser::new(world);
     browser.json("/api/auth/login", json!({ "username": "eva", "password": PASSWORD })).await.expect(200);
     browser
@@ -80,7 +80,7 @@ async fn open(browser: &mut Browser<'_>) -> String {
     cookie(&proxy(browser.world, after(&back, WIKI), &cookie(&started), &[]).await.expect(303))
 }
 
-async fn audit(world: &World, is_wanted: impl Fn(&Value) -> bool) -> usize {
+async fn audit(world: &TestNode, is_wanted: impl Fn(&Value) -> bool) -> usize {
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     log["lines"].as_array().expect("lines").iter().filter(|line| is_wanted(line)).count()
 }
@@ -122,7 +122,7 @@ async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_n
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, listed).await.expect("the sign-in is recorded");
+    tokio::time::timeout(TEST_TIMEOUT, listed).await.expect("the sign-in is recorded");
     assert!(html(&eva.get("/ui/account").await.expect(200)).contains("Wiki"));
 }
 

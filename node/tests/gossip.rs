@@ -1,4 +1,4 @@
-//! Peers over HTTP among callers who disturb them: honest frames get through, and a node that was shut out says so.
+//! Gossip over HTTP under interference: valid frames get through, and a node that its peers reject reports it.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use symbolon_core::config::MAX_FRAME_BYTES;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::common::{PATIENCE, World};
+use crate::common::{TEST_TIMEOUT, TestNode};
 
 /// Peers get through within a second. Busy machines that run tests get more time.
-const SOON: Duration = Duration::from_secs(5);
+const GOSSIP_TIMEOUT: Duration = Duration::from_secs(5);
 
 async fn connect(from: &str, to: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
@@ -28,25 +28,25 @@ async fn stall(from: &str, to: SocketAddr, bytes: usize) -> TcpStream {
     );
     stream.write_all(head.as_bytes()).await.expect("it reads");
     let mut says = [0; b"HTTP/1.1 100 Continue\r\n\r\n".len()];
-    tokio::time::timeout(PATIENCE, stream.read_exact(&mut says)).await.expect("in time").expect("an answer");
+    tokio::time::timeout(TEST_TIMEOUT, stream.read_exact(&mut says)).await.expect("in time").expect("an answer");
     stream.write_all(&vec![0x30; bytes]).await.ok();
     stream
 }
 
-/// The answer to a short upload that is no frame: `malformed` if the replica saw it.
+/// The response to a short upload that is not a valid frame: `malformed` if it reached the replica.
 async fn upload(from: &str, to: SocketAddr) -> String {
     let mut stream = connect(from, to).await;
     let request = "POST /api/gossip/sync HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
                    Content-Type: application/pkcs7-mime\r\nContent-Length: 4\r\n\r\njunk";
     stream.write_all(request.as_bytes()).await.expect("it reads");
     let mut answer = String::new();
-    tokio::time::timeout(PATIENCE, stream.read_to_string(&mut answer)).await.expect("in time").expect("text");
+    tokio::time::timeout(TEST_TIMEOUT, stream.read_to_string(&mut answer)).await.expect("in time").expect("text");
     answer
 }
 
 #[tokio::test]
-async fn an_upload_holds_the_memory_of_what_has_arrived() {
-    let world = World::plain().await;
+async fn upload_reserves_memory_only_for_received_bytes() {
+    let world = TestNode::plain().await;
     let mut stalled = Vec::new();
     for _ in 0..100 {
         stalled.push(stall("127.0.0.1", world.node.address, 1).await);
@@ -57,15 +57,18 @@ async fn an_upload_holds_the_memory_of_what_has_arrived() {
     }
     for mut stream in stalled {
         let mut answer = vec![0; 12];
-        tokio::time::timeout(PATIENCE, stream.read_exact(&mut answer)).await.expect("in time").expect("an answer");
+        tokio::time::timeout(TEST_TIMEOUT, stream.read_exact(&mut answer))
+            .await
+            .expect("in time")
+            .expect("an answer");
         assert_eq!(String::from_utf8_lossy(&answer), "HTTP/1.1 408");
     }
     world.stop().await;
 }
 
 #[tokio::test]
-async fn who_fills_the_memory_for_frames_gives_way() {
-    let world = World::plain().await;
+async fn uploads_that_exhaust_frame_memory_are_evicted() {
+    let world = TestNode::plain().await;
     let mut stalled = Vec::new();
     for _ in 0..70 {
         stalled.push(stall("127.0.0.1", world.node.address, MAX_FRAME_BYTES - 1).await);
@@ -79,8 +82,8 @@ async fn who_fills_the_memory_for_frames_gives_way() {
 }
 
 #[tokio::test]
-async fn gossip_goes_on_beside_stalled_uploads() {
-    let (one, other) = tokio::join!(World::member(), World::member());
+async fn gossip_continues_during_stalled_uploads() {
+    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
     let mut stalled = Vec::new();
     for world in [&one, &other] {
         for _ in 0..100 {
@@ -96,22 +99,22 @@ async fn gossip_goes_on_beside_stalled_uploads() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, arrives).await.expect("in time");
-    assert!(begun.elapsed() < SOON, "{:?}", begun.elapsed());
+    tokio::time::timeout(TEST_TIMEOUT, arrives).await.expect("in time");
+    assert!(begun.elapsed() < GOSSIP_TIMEOUT, "{:?}", begun.elapsed());
     drop(stalled);
     tokio::join!(one.stop(), other.stop());
 }
 
 #[tokio::test]
-async fn a_node_that_its_peers_refuse_says_so_and_lets_an_administrator_in() {
-    let (one, other) = tokio::join!(World::member(), World::member());
+async fn node_rejected_by_its_peers_reports_it_and_admits_an_administrator() {
+    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
     one.pin(&other).await;
     let refused = async {
         while one.get("/readyz").await.status == 200 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, refused).await.expect("the other node does not know it");
+    tokio::time::timeout(TEST_TIMEOUT, refused).await.expect("the other node does not know it");
     let answer = one.get("/readyz").await.expect(503).json();
     assert_eq!(answer["reasons"][0]["name"], "not_admitted", "{answer}");
     one.login("alice", "alice123").await.expect(200);

@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
-use symbolon_core::ask::{Unavailable, Work, Worked};
 use symbolon_core::config::MIN_CLIENT_SECRET_BYTES;
-use symbolon_server::mail::MAX_WAITING;
+use symbolon_core::request::{Unavailable, Work, WorkResult};
+use symbolon_server::mail::MAX_QUEUED;
 use symbolon_server::mail::message::Message;
-use symbolon_server::runtime::ports::{BlockingPool, Mail, Pending, Ports, Unsent};
+use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, DeliveryError, Mail, Ports};
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{Gate, World, directory};
-use crate::factors::turn_on;
+use crate::common::{TestNode, WriteGate, directory};
+use crate::factors::enroll_totp;
 
 const OPTIONS: [(&str, &str); 3] = [
     ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -22,33 +22,33 @@ const OPTIONS: [(&str, &str); 3] = [
 ];
 
 /// A node with the administrator alice, who is signed in through the API, and the help desk member bob.
-async fn world(change: impl FnOnce(&mut Ports)) -> World {
-    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), change).await;
+async fn world(change: impl FnOnce(&mut Ports)) -> TestNode {
+    let world = TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), change).await;
     world.ready().await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn browser<'a>(world: &'a World, user: &str) -> Browser<'a> {
+async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
 }
 
-async fn add_user(world: &World, name: &str) {
+async fn add_user(world: &TestNode, name: &str) {
     let user = json!({ "username": name, "email": format!("{name}@example.org"), "email_verified": true });
     world.json("POST", "/api/admin/users", Some(user)).await.expect(201);
 }
 
-async fn get(world: &World, path: &str) -> Value {
+async fn get(world: &TestNode, path: &str) -> Value {
     world.json("GET", path, None).await.expect(200).json()
 }
 
 /// A pool that refuses all work while its flag is set.
-struct Overloaded(Arc<dyn BlockingPool>, Arc<AtomicBool>);
+struct OverloadedPool(Arc<dyn BlockingPool>, Arc<AtomicBool>);
 
-impl BlockingPool for Overloaded {
-    fn work(&self, work: Work) -> Pending<Option<Worked>> {
+impl BlockingPool for OverloadedPool {
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         if self.1.load(Ordering::SeqCst) { Box::pin(async { None }) } else { self.0.work(work) }
     }
 }
@@ -61,7 +61,7 @@ impl Mail for StalledMail {
         true
     }
 
-    fn send(&self, _: Arc<Message>) -> Pending<Result<String, Unsent>> {
+    fn send(&self, _: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         Box::pin(std::future::pending())
     }
 }
@@ -70,7 +70,8 @@ impl Mail for StalledMail {
 async fn page_with_status_503_shows_the_cause() {
     let is_overloaded = Arc::new(AtomicBool::new(false));
     let flag = is_overloaded.clone();
-    let world = world(|ports| ports.blocking_pool = Arc::new(Overloaded(ports.blocking_pool.clone(), flag))).await;
+    let world =
+        world(|ports| ports.blocking_pool = Arc::new(OverloadedPool(ports.blocking_pool.clone(), flag))).await;
     is_overloaded.store(true, Ordering::SeqCst);
     let page = html(&Browser::new(&world).password("bob").await.expect(503));
     assert!(page.contains(&Unavailable::Busy.to_string()), "{page}");
@@ -80,7 +81,8 @@ async fn page_with_status_503_shows_the_cause() {
 async fn sign_ins_refused_before_the_password_check_count_nothing() {
     let is_overloaded = Arc::new(AtomicBool::new(false));
     let flag = is_overloaded.clone();
-    let world = world(|ports| ports.blocking_pool = Arc::new(Overloaded(ports.blocking_pool.clone(), flag))).await;
+    let world =
+        world(|ports| ports.blocking_pool = Arc::new(OverloadedPool(ports.blocking_pool.clone(), flag))).await;
     is_overloaded.store(true, Ordering::SeqCst);
     for _ in 0..20 {
         world.login("bob", "wrong").await.expect(503);
@@ -108,7 +110,8 @@ async fn only_the_browser_that_changed_the_password_stays_known() {
 #[tokio::test]
 async fn wrong_device_codes_of_one_user_do_not_lock_out_another() {
     for direct in ["false", "true"] {
-        let world = World::of(directory(), &[&OPTIONS[..], &[("SYMBOLON_HTTP__DIRECT", direct)]].concat()).await;
+        let world =
+            TestNode::start_in(directory(), &[&OPTIONS[..], &[("SYMBOLON_HTTP__DIRECT", direct)]].concat()).await;
         world.login("alice", "alice123").await.expect(200);
         let grant = "urn:ietf:params:oauth:grant-type:device_code";
         let tv = json!({ "client_id": "tv", "client_name": "TV", "token_endpoint_auth_method": "none", "grant_types": [grant] });
@@ -125,12 +128,12 @@ async fn wrong_device_codes_of_one_user_do_not_lock_out_another() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let world = world(|ports| ports.clock = clock.clone()).await;
     for name in ["eva", "tom"] {
         add_user(&world, name).await;
     }
-    turn_on(&mut browser(&world, "bob").await).await;
+    enroll_totp(&mut browser(&world, "bob").await).await;
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
     let mut alice = browser(&world, "alice").await;
     clock.1.store(16, Ordering::SeqCst);
@@ -154,7 +157,7 @@ async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let world = world(|ports| ports.clock = clock.clone()).await;
     let (apps, url) = ("/api/admin/clients", "https://sp.example/a");
     let saml = |id: &str| {
@@ -194,7 +197,7 @@ async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn roles_that_an_app_receives_as_groups_require_a_fresh_sign_in() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let world = world(|ports| ports.clock = clock.clone()).await;
     let app = json!({
         "client_name": "wiki", "redirect_uris": ["https://wiki.example/back"],
@@ -239,7 +242,7 @@ async fn help_desk_never_sees_a_link_that_should_be_mailed() {
         assert!(bob.json("/api/admin/users/tom/reset", json!({})).await.expect(201).json()["link"].is_null());
     }
     bob.json("/api/admin/users/tom/reset", json!({})).await.error(429, "too_many_requests");
-    for _ in 10..MAX_WAITING {
+    for _ in 10..MAX_QUEUED {
         world.json("POST", "/api/admin/users/tom/reset", None).await.expect(201);
     }
     bob.json("/api/admin/users/eva/reset", json!({})).await.error(503, "unavailable");
@@ -251,7 +254,7 @@ async fn help_desk_never_sees_a_link_that_should_be_mailed() {
 #[tokio::test]
 async fn link_with_a_second_factor_signs_in_only_when_it_is_used() {
     let world = world(|_| ()).await;
-    let (_, codes) = turn_on(&mut browser(&world, "bob").await).await;
+    let (_, codes) = enroll_totp(&mut browser(&world, "bob").await).await;
     let made = world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201).json();
     let mut bob = Browser::new(&world);
     bob.get(made["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);

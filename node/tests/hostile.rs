@@ -1,5 +1,5 @@
-//! Callers who do not play by the rules: each is refused with a named error, holds no resource for long, and leaves no
-//! secret in the log.
+//! Malicious and malformed requests are rejected with a named error, occupy no resource for long, and leave no secret
+//! in the log.
 
 use std::os::unix::ffi::OsStringExt;
 use std::process::{Command, Stdio};
@@ -13,10 +13,10 @@ use symbolon_server::net::write_timeout::WriteTimeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::common::{self, FORM, PATIENCE, Process, World, at, directory, free_address};
+use crate::common::{self, FORM, Process, TEST_TIMEOUT, TestNode, at, directory, free_address};
 
 /// Sends these bytes and reads to the end of the connection.
-async fn raw(world: &World, bytes: &[u8]) -> String {
+async fn raw(world: &TestNode, bytes: &[u8]) -> String {
     let exchange = async {
         let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
         stream.write_all(bytes).await.expect("it reads");
@@ -25,12 +25,12 @@ async fn raw(world: &World, bytes: &[u8]) -> String {
         stream.read_to_end(&mut answer).await.unwrap_or_default();
         String::from_utf8_lossy(&answer).into_owned()
     };
-    tokio::time::timeout(PATIENCE, exchange).await.expect("it closes the connection")
+    tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("it closes the connection")
 }
 
 #[tokio::test]
-async fn what_is_no_request_is_refused() {
-    let world = World::plain().await;
+async fn malformed_http_is_rejected() {
+    let world = TestNode::plain().await;
     let begins = async |bytes: &[u8], status: &str| {
         let answer = raw(&world, bytes).await;
         assert!(
@@ -64,10 +64,10 @@ async fn what_is_no_request_is_refused() {
 }
 
 #[tokio::test]
-async fn what_is_no_answer_to_the_question_is_named() {
-    let world = World::plain().await;
+async fn invalid_request_gets_a_named_error() {
+    let world = TestNode::plain().await;
     let login = world.login("alice", "alice123").await.expect(200);
-    let message = |answer: common::Answer| answer.json()["message"].as_str().expect("a message").to_owned();
+    let message = |answer: common::TestResponse| answer.json()["message"].as_str().expect("a message").to_owned();
     for path in ["/api/admin/clients/%ff", "/api/admin/keys/%ff", "/api/admin/scopes/%ff"] {
         world.json("DELETE", path, None).await.error(400, "invalid");
     }
@@ -111,54 +111,58 @@ async fn what_is_no_answer_to_the_question_is_named() {
 }
 
 /// A connection from this address.
-async fn from(caller: [u8; 4], world: &World) -> TcpStream {
+async fn connect_from(caller: [u8; 4], world: &TestNode) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind((caller, 0).into()).expect("all of 127/8 is ours");
-    tokio::time::timeout(PATIENCE, socket.connect(world.node.address)).await.expect("in time").expect("it listens")
+    tokio::time::timeout(TEST_TIMEOUT, socket.connect(world.node.address))
+        .await
+        .expect("in time")
+        .expect("it listens")
 }
 
 /// What the server answers on an open connection; nothing if it has closed it.
-async fn asks(stream: &mut TcpStream, request: &str) -> Option<String> {
+async fn send_raw(stream: &mut TcpStream, request: &str) -> Option<String> {
     stream.write_all(request.as_bytes()).await.ok()?;
     let mut answer = [0; 1024];
-    let read = tokio::time::timeout(PATIENCE, stream.read(&mut answer)).await.expect("in time").ok()?;
+    let read = tokio::time::timeout(TEST_TIMEOUT, stream.read(&mut answer)).await.expect("in time").ok()?;
     (read > 0).then(|| String::from_utf8_lossy(&answer[..read]).into_owned())
 }
 
 #[tokio::test]
-async fn nobody_takes_all_connections() {
+async fn one_client_cannot_occupy_all_connections() {
     const ALL: usize = 8;
     const FLOOD: [u8; 4] = [127, 0, 0, 9];
     const ALIVE: &str = "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
     let most = ALL.to_string();
     let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_LIMITS__CONNECTIONS", &most)]).await;
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_LIMITS__CONNECTIONS", &most)])
+            .await;
     let is_answered = |answer: Option<String>| answer.is_some_and(|answer| answer.starts_with("HTTP/1.1 200"));
 
-    let mut honest = from([127, 0, 0, 1], &world).await;
-    assert!(is_answered(asks(&mut honest, ALIVE).await));
-    // Somebody in the middle of a request: the server waits for a byte that does not come.
+    let mut honest = connect_from([127, 0, 0, 1], &world).await;
+    assert!(is_answered(send_raw(&mut honest, ALIVE).await));
+    // This client stalls in the middle of a request, so the server waits for a byte that never arrives.
     let head = format!("POST /token HTTP/1.1\r\nHost: a\r\nContent-Type: {FORM}\r\nExpect: 100-continue\r\n");
     let dawdle = async || {
-        let mut stream = from(FLOOD, &world).await;
-        let goes_on = asks(&mut stream, &format!("{head}Content-Length: 1\r\n\r\n")).await;
+        let mut stream = connect_from(FLOOD, &world).await;
+        let goes_on = send_raw(&mut stream, &format!("{head}Content-Length: 1\r\n\r\n")).await;
         goes_on.filter(|answer| answer.starts_with("HTTP/1.1 100")).map(|_| stream)
     };
     let mut asking = dawdle().await.expect("there is room");
     let mut flood = Vec::new();
     for _ in 0..3 * ALL {
-        flood.push(from(FLOOD, &world).await);
+        flood.push(connect_from(FLOOD, &world).await);
     }
     flood[3 * ALL - 1].write_all(b"GET /li").await.expect("it reads");
 
-    let mut newcomer = from([127, 0, 0, 2], &world).await;
-    assert!(is_answered(asks(&mut newcomer, ALIVE).await), "somebody made room");
-    assert!(is_answered(asks(&mut honest, ALIVE).await), "others held more");
+    let mut newcomer = connect_from([127, 0, 0, 2], &world).await;
+    assert!(is_answered(send_raw(&mut newcomer, ALIVE).await), "somebody made room");
+    assert!(is_answered(send_raw(&mut honest, ALIVE).await), "others held more");
     assert!(
-        asks(&mut asking, "x").await.is_some_and(|answer| answer.starts_with("HTTP/1.1 4")),
+        send_raw(&mut asking, "x").await.is_some_and(|answer| answer.starts_with("HTTP/1.1 4")),
         "it was being answered"
     );
-    assert_eq!(asks(&mut flood[0], ALIVE).await, None);
+    assert_eq!(send_raw(&mut flood[0], ALIVE).await, None);
     drop(flood);
 
     // A caller that stalls all its requests gets only the connections that others leave free.
@@ -168,24 +172,24 @@ async fn nobody_takes_all_connections() {
     }
     assert_eq!(dawdlers.iter().flatten().count(), ALL - 2);
     for stream in [&mut honest, &mut newcomer] {
-        assert!(is_answered(asks(stream, ALIVE).await), "they hold less");
+        assert!(is_answered(send_raw(stream, ALIVE).await), "they hold less");
     }
     drop(dawdlers);
     world.stop().await;
 }
 
 #[tokio::test]
-async fn only_a_balancer_says_for_whom_it_speaks() {
+async fn proxy_header_is_trusted_only_from_a_load_balancer() {
     const BALANCER: [u8; 4] = [127, 0, 0, 7];
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__BALANCERS", "127.0.0.7,10.0.0.0/8")];
-    let world = World::of(directory(), &environment).await;
+    let world = TestNode::start_in(directory(), &environment).await;
     let guess = |user: u32| {
         let body = json!({ "username": format!("user{user}"), "password": "a wrong one" }).to_string();
         let head = "POST /api/auth/login HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length:";
         format!("{head} {}\r\n\r\n{body}", body.len())
     };
     let begin = async |by: [u8; 4], header: &[u8]| {
-        let mut stream = from(by, &world).await;
+        let mut stream = connect_from(by, &world).await;
         stream.write_all(header).await.expect("it reads");
         stream
     };
@@ -194,26 +198,26 @@ async fn only_a_balancer_says_for_whom_it_speaks() {
     // The address in the PROXY header gets 50 guesses, whatever user names it tries.
     let mut guesser = begin(BALANCER, b"PROXY TCP4 192.0.2.1 198.51.100.1 56324 443\r\n").await;
     let mut guesses = 0;
-    while status(asks(&mut guesser, &guess(guesses)).await).as_deref() == Some("401") {
+    while status(send_raw(&mut guesser, &guess(guesses)).await).as_deref() == Some("401") {
         guesses += 1;
     }
     // One more guess is allowed every 10 s, and a busy machine needs some seconds for all the guesses.
     assert!((50..60).contains(&guesses), "{guesses}");
     let same = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x01\xc6\x33\x64\x01\0\x01\0\x02";
-    assert_eq!(status(asks(&mut begin(BALANCER, same).await, &guess(51)).await).as_deref(), Some("429"));
+    assert_eq!(status(send_raw(&mut begin(BALANCER, same).await, &guess(51)).await).as_deref(), Some("429"));
     let other = b"PROXY TCP6 2001:db8::1 2001:db8::2 56324 443\r\n";
-    assert_eq!(status(asks(&mut begin(BALANCER, other).await, &guess(52)).await).as_deref(), Some("401"));
+    assert_eq!(status(send_raw(&mut begin(BALANCER, other).await, &guess(52)).await).as_deref(), Some("401"));
 
     // A balancer that sends no PROXY header is not served, and the header is trusted from nobody else.
-    assert_eq!(asks(&mut from(BALANCER, &world).await, &guess(53)).await, None);
-    assert_eq!(status(asks(&mut begin([127, 0, 0, 8], other).await, &guess(54)).await).as_deref(), Some("400"));
+    assert_eq!(send_raw(&mut connect_from(BALANCER, &world).await, &guess(53)).await, None);
+    assert_eq!(status(send_raw(&mut begin([127, 0, 0, 8], other).await, &guess(54)).await).as_deref(), Some("400"));
     world.stop().await;
 }
 
 #[tokio::test]
 async fn commands_reach_a_node_beside_a_balancer() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__BALANCERS", "127.0.0.1")];
-    let world = World::begin(directory(), &environment, Default::default()).await;
+    let world = TestNode::spawn(directory(), &environment, Default::default()).await;
     let (config, address) = (at(world.dir.path(), "node/symbolon.toml"), world.node.address.to_string());
     let list = move || {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
@@ -230,7 +234,7 @@ async fn commands_reach_a_node_beside_a_balancer() {
 }
 
 #[tokio::test]
-async fn a_stream_that_takes_nothing_ends() {
+async fn stalled_write_times_out() {
     let limit = Duration::from_millis(100);
     let (ours, mut theirs) = tokio::io::duplex(8);
     let mut ours = WriteTimeout::new(ours, limit);
@@ -249,30 +253,30 @@ async fn a_stream_that_takes_nothing_ends() {
 }
 
 #[tokio::test]
-async fn who_never_reads_is_cut_off() {
-    let world = World::plain().await;
+async fn client_that_never_reads_is_disconnected() {
+    let world = TestNode::plain().await;
     let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
     let questions = "GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100);
     let ask_for_ever = async { while stream.write_all(questions.as_bytes()).await.is_ok() {} };
-    tokio::time::timeout(PATIENCE, ask_for_ever).await.expect("a connection that takes no answers is closed");
+    tokio::time::timeout(TEST_TIMEOUT, ask_for_ever).await.expect("a connection that takes no answers is closed");
     world.stop().await;
 }
 
 #[tokio::test]
-async fn who_dawdles_is_cut_off() {
-    let (plain, over_tls) = tokio::join!(World::plain(), World::start());
+async fn slow_client_is_disconnected() {
+    let (plain, over_tls) = tokio::join!(TestNode::plain(), TestNode::start());
     let began = tokio::time::Instant::now();
     let half = format!("POST /token HTTP/1.1\r\nHost: a\r\nContent-Type: {FORM}\r\nContent-Length: 9\r\n\r\ngrant");
     let hello = async {
         let mut stream = TcpStream::connect(over_tls.node.address).await.expect("it listens");
         stream.write_all(&[22, 3, 1, 2, 0, 1]).await.expect("it reads");
-        tokio::time::timeout(PATIENCE, stream.read(&mut [0; 64])).await.expect("in time").unwrap_or_default()
+        tokio::time::timeout(TEST_TIMEOUT, stream.read(&mut [0; 64])).await.expect("in time").unwrap_or_default()
     };
     let body = async {
         let mut stream = TcpStream::connect(plain.node.address).await.expect("it listens");
         stream.write_all(half.as_bytes()).await.expect("it reads");
         let mut answer = vec![0; 64];
-        tokio::time::timeout(PATIENCE, stream.read(&mut answer)).await.expect("in time").expect("an answer");
+        tokio::time::timeout(TEST_TIMEOUT, stream.read(&mut answer)).await.expect("in time").expect("an answer");
         String::from_utf8_lossy(&answer).into_owned()
     };
     let (hello, body) = tokio::join!(hello, body);
@@ -283,7 +287,7 @@ async fn who_dawdles_is_cut_off() {
 }
 
 #[tokio::test]
-async fn without_descriptors_to_spare_callers_wait() {
+async fn connections_wait_when_file_descriptors_run_out() {
     let dir = directory();
     let log = std::fs::File::create(dir.path().join("log")).expect("our directory");
     let config = at(dir.path(), "node/symbolon.toml");
@@ -298,7 +302,7 @@ async fn without_descriptors_to_spare_callers_wait() {
         }
         TcpStream::connect(&address).await.expect("it listens")
     };
-    tokio::time::timeout(PATIENCE, connect()).await.expect("it listens");
+    tokio::time::timeout(TEST_TIMEOUT, connect()).await.expect("it listens");
     let mut crowd = Vec::new();
     for _ in 0..150 {
         crowd.push(TcpStream::connect(&address).await.expect("the kernel takes it"));
@@ -314,14 +318,14 @@ async fn without_descriptors_to_spare_callers_wait() {
         stream.read_to_string(&mut answer).await.expect("an answer");
         assert!(answer.starts_with("HTTP/1.0 200"), "{answer}");
     };
-    tokio::time::timeout(PATIENCE, answered).await.expect("the crowd has gone");
+    tokio::time::timeout(TEST_TIMEOUT, answered).await.expect("the crowd has gone");
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
     assert!(log.contains("exceeds the open file limit"), "{log}");
     assert!(!log.contains("cannot accept a"), "{log}");
 }
 
 #[test]
-fn a_foreign_variable_that_is_no_text_is_ignored_and_ours_is_named() {
+fn non_unicode_variable_is_reported_only_if_it_is_ours() {
     let dir = directory();
     let check = |name: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
@@ -337,7 +341,7 @@ fn a_foreign_variable_that_is_no_text_is_ignored_and_ours_is_named() {
 }
 
 #[tokio::test]
-async fn the_log_tells_no_secret_at_any_level() {
+async fn log_contains_no_secret_at_any_level() {
     let dir = directory();
     let log = std::fs::File::create(dir.path().join("log")).expect("our directory");
     let address = free_address().to_string();
@@ -352,7 +356,7 @@ async fn the_log_tells_no_secret_at_any_level() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, ready).await.expect("it gets ready");
+    tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("it gets ready");
 
     let login = |password: &str| Some(json!({ "username": "alice", "password": password }));
     caller.ask("POST", "/api/auth/login", "", login("wrong-password")).await;

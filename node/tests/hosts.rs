@@ -11,28 +11,29 @@ use serde_json::json;
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_server::crypto::provider as crypto;
-use symbolon_server::runtime::ports::{Accepted, Kerberos, Pending, Ticket};
+use symbolon_server::runtime::ports::{AcceptedTicket, BoxFuture, Kerberos, Ticket};
 
-use crate::common::{Gate, World, directory};
+use crate::common::{TestNode, WriteGate, directory};
 
-/// Takes no ticket.
-struct Strict;
+/// A Kerberos stub that rejects every ticket.
+struct RejectAllTickets;
 
-impl Kerberos for Strict {
-    fn ask(&self, _: String, _: String, _: Vec<u8>) -> Pending<Result<Ticket, String>> {
+impl Kerberos for RejectAllTickets {
+    fn ask(&self, _: String, _: String, _: Vec<u8>) -> BoxFuture<Result<Ticket, String>> {
         Box::pin(async { Err("nobody asks here".to_owned()) })
     }
 
-    fn accept(&self, _: Vec<u8>, _: Vec<u8>) -> Pending<Result<Accepted, String>> {
+    fn accept(&self, _: Vec<u8>, _: Vec<u8>) -> BoxFuture<Result<AcceptedTicket, String>> {
         Box::pin(async { Err("it is no good".to_owned()) })
     }
 }
 
 #[tokio::test]
-async fn a_node_that_requires_an_unknown_secret_is_not_taken_in() {
+async fn node_requiring_an_unknown_secret_is_not_admitted() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__KERBEROS_REALM", "TEST.EXAMPLE")];
-    let use_strict = |ports: &mut symbolon_server::runtime::ports::Ports| ports.kerberos = Some(Arc::new(Strict));
-    let world = World::begin_on(directory(), &environment, Gate::default(), use_strict).await;
+    let use_strict =
+        |ports: &mut symbolon_server::runtime::ports::Ports| ports.kerberos = Some(Arc::new(RejectAllTickets));
+    let world = TestNode::spawn_with(directory(), &environment, WriteGate::default(), use_strict).await;
     world.ready().await;
     let (keys, encode) =
         (IdentityKeys::generate(&crypto::production()), |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes));

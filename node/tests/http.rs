@@ -1,4 +1,5 @@
-//! Callers' mistakes, one by one: the error of the RFC, its status and its headers; and nothing secret in any of them.
+//! HTTP error handling: each client mistake gets the error code, status and headers that the RFC specifies, and no
+//! response reveals a secret.
 
 use std::net::SocketAddr;
 
@@ -9,13 +10,13 @@ use hyper::body::Bytes;
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, Request};
 use serde_json::json;
-use symbolon_server::net::callers::{Callers, Network};
+use symbolon_server::net::callers::{Network, TrustedProxies};
 
-use crate::common::{FORM, World, directory};
+use crate::common::{FORM, TestNode, directory};
 
 #[tokio::test]
 async fn the_token_endpoint_refuses_as_the_rfc_says() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret) = world.client("client_secret_post").await;
     world.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "to read" }))).await.expect(200);
@@ -65,8 +66,8 @@ async fn the_token_endpoint_refuses_as_the_rfc_says() {
 }
 
 #[tokio::test]
-async fn the_admin_endpoints_ask_who_comes_and_what_he_means() {
-    let world = World::plain().await;
+async fn admin_endpoints_authenticate_callers_and_validate_input() {
+    let world = TestNode::plain().await;
     let client = |extra: &str| serde_json::from_str(&format!(r#"{{"client_name":"c"{extra}}}"#)).expect("JSON");
     world.json("GET", "/api/admin/clients", None).await.error(401, "no_session");
     world.login("alice", "wrong").await.error(401, "bad_credentials");
@@ -113,8 +114,8 @@ async fn the_admin_endpoints_ask_who_comes_and_what_he_means() {
 }
 
 #[tokio::test]
-async fn all_sessions_of_a_user_end_at_once_and_he_may_come_back() {
-    let world = World::plain().await;
+async fn revoking_all_sessions_still_allows_a_new_sign_in() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     world.json("DELETE", "/api/admin/users/bob/sessions", None).await.expect(204);
     world.json("GET", "/api/auth/session", None).await.expect(200);
@@ -127,7 +128,7 @@ async fn all_sessions_of_a_user_end_at_once_and_he_may_come_back() {
 
 #[tokio::test]
 async fn metrics_count_what_happened() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "wrong").await.expect(401);
     world.login("alice", "alice123").await.expect(200);
     world.client("client_secret_post").await;
@@ -144,8 +145,8 @@ async fn metrics_count_what_happened() {
 }
 
 #[tokio::test]
-async fn strangers_get_nothing_at_the_peers_doors() {
-    let world = World::plain().await;
+async fn peer_endpoints_reject_unauthenticated_callers() {
+    let world = TestNode::plain().await;
     let frame = |content_type: &str, bytes: Vec<u8>| {
         Request::post("/api/gossip/sync")
             .header(CONTENT_TYPE, content_type)
@@ -174,9 +175,9 @@ async fn strangers_get_nothing_at_the_peers_doors() {
 }
 
 /// A node behind a proxy that ends TLS.
-async fn behind_a_proxy(issuer: &str) -> World {
+async fn behind_a_proxy(issuer: &str) -> TestNode {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
-    World::of(directory(), &environment).await
+    TestNode::start_in(directory(), &environment).await
 }
 
 /// A request with these headers.
@@ -187,7 +188,7 @@ fn with_headers(method: &str, path: &str, headers: &[(&str, &str)], body: &str) 
 }
 
 /// Host, Origin and Sec-Fetch-Site, as browsers and proxies send them; an empty one is left out.
-const OURS: &[[&str; 3]] = &[
+const SAME_ORIGIN: &[[&str; 3]] = &[
     ["127.0.0.1:8080", "", ""],
     ["127.0.0.1:8080", "https://id.example.org:8443", ""],
     ["127.0.0.1:8080", "https://id.example.org:8443", "same-origin"],
@@ -201,7 +202,7 @@ const OURS: &[[&str; 3]] = &[
     ["127.0.0.1:443", "https://127.0.0.1:443", ""],
     ["N1.example.org", "https://n1.example.org", "same-origin"],
 ];
-const OTHERS: &[[&str; 3]] = &[
+const CROSS_ORIGIN: &[[&str; 3]] = &[
     ["id.example.org:8443", "https://evil.example", ""],
     ["id.example.org:8443", "https://evil.example", "same-origin"],
     ["id.example.org:8443", "https://evil.example", "cross-site"],
@@ -232,10 +233,10 @@ async fn forms_work_behind_any_proxy_and_from_no_other_site() {
         let headers: Vec<_> = headers.into_iter().filter(|(_, value)| !value.is_empty()).collect();
         world.send(with_headers("POST", "/api/auth/logout", &headers, ""))
     };
-    for headers in OURS {
+    for headers in SAME_ORIGIN {
         assert_eq!(ask(*headers).await.json()["error"], "no_session", "{headers:?}");
     }
-    for headers in OTHERS {
+    for headers in CROSS_ORIGIN {
         assert_eq!(ask(*headers).await.json()["error"], "foreign_origin", "{headers:?}");
     }
     let twice = [("origin", "https://id.example.org:8443"), ("origin", "https://evil.example")];
@@ -251,7 +252,7 @@ async fn forms_work_behind_any_proxy_and_from_no_other_site() {
 }
 
 #[tokio::test]
-async fn cookies_are_secure_where_the_issuer_is() {
+async fn cookies_are_secure_if_the_issuer_uses_https() {
     for (issuer, is_secure) in [("https://id.example.org", true), ("http://id.example.org", false)] {
         let world = behind_a_proxy(issuer).await;
         let answer = world.login("alice", "alice123").await.expect(200);
@@ -280,7 +281,7 @@ async fn cookies_are_secure_where_the_issuer_is() {
     sign_in("http://localhost:8080").await.expect(200);
     world.stop().await;
     // Neighbours under the same domain can set a cookie with the plain name.
-    let world = World::start().await;
+    let world = TestNode::start().await;
     let answer = world.login("alice", "alice123").await.expect(200);
     let session = answer.header("set-cookie").split(';').next().expect("a pair");
     world.send(with_headers("GET", "/api/auth/session", &[("cookie", session)], "")).await.expect(200);
@@ -290,7 +291,7 @@ async fn cookies_are_secure_where_the_issuer_is() {
 }
 
 #[tokio::test]
-async fn addresses_that_people_type_lead_somewhere() {
+async fn commonly_typed_paths_resolve() {
     let world = behind_a_proxy("https://example.org/auth").await;
     let browser = [("accept", "text/html,application/xhtml+xml")];
     for bare in ["/", "/ui", "/ui/"] {
@@ -351,7 +352,7 @@ async fn well_known_documents_are_found_as_programs_look_for_them() {
 
 #[tokio::test]
 async fn the_sign_in_form_holds_the_longest_request() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let request = serde_urlencoded::to_string([("client_id", "x"), ("state", &"{".repeat(4096))]).expect("pairs");
     let form = [("request", request.as_str()), ("username", "bob"), ("password", "alice123")];
     let form = serde_urlencoded::to_string(form).expect("pairs");
@@ -362,10 +363,10 @@ async fn the_sign_in_form_holds_the_longest_request() {
 }
 
 #[test]
-fn callers_are_those_whom_a_known_proxy_names() {
+fn client_address_comes_from_trusted_proxies_only() {
     let network = |text| Network::parse(text).expect("a network");
     let proxies = vec![network("10.0.0.0/24"), network("::1")];
-    let callers = Callers { proxies, ..Callers::default() };
+    let callers = TrustedProxies { proxies, ..TrustedProxies::default() };
     let cases: [(&str, &[&str], &str); 13] = [
         ("192.0.2.1", &[], "192.0.2.1"),
         ("192.0.2.1", &["198.51.100.7"], "192.0.2.1"),

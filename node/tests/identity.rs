@@ -12,17 +12,17 @@ use symbolon_server::crypto::identity::{self, IdentityError, ProtectionKey};
 use symbolon_server::crypto::provider::production;
 use tempfile::TempDir;
 
-use crate::common::{PATIENCE, at, directory};
+use crate::common::{TEST_TIMEOUT, at, directory};
 
 const OLD: &str = "correct horse battery";
 const NEW: &str = "another horse, another battery";
 
 /// A node that does not run, and commands on it.
-struct Home(TempDir);
+struct StoppedNode(TempDir);
 
-impl Home {
-    fn new() -> Home {
-        Home(directory())
+impl StoppedNode {
+    fn new() -> StoppedNode {
+        StoppedNode(directory())
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -40,7 +40,7 @@ impl Home {
     /// Runs a command on this node in this environment.
     fn run(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Output {
         let mut command = Command::new("timeout");
-        command.arg(PATIENCE.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
+        command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
         command.arg("--config").arg(self.path("symbolon.toml")).envs(environment.iter().copied());
         command.stdin(Stdio::null()).output().expect("coreutils has timeout")
     }
@@ -48,25 +48,25 @@ impl Home {
     #[track_caller]
     fn succeeds(&self, arguments: &[&str], environment: &[(&str, &str)]) {
         let output = self.run(arguments, environment);
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
     }
 
     #[track_caller]
     fn fails(&self, arguments: &[&str], environment: &[(&str, &str)], expected: &str) {
         let output = self.run(arguments, environment);
-        assert!(!output.status.success() && said(&output).contains(expected), "{}", said(&output));
+        assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
     }
 }
 
-fn said(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 const CHECK: [&str; 2] = ["config", "check"];
 
 #[test]
-fn a_protected_node_needs_its_key_wherever_that_lies() {
-    let home = Home::new();
+fn protected_identity_requires_its_key_from_any_source() {
+    let home = StoppedNode::new();
     let (old, new) = (home.key("old", OLD), home.key("new", NEW));
     home.succeeds(&["identity", "protect", "--key-file", &old], &[]);
     assert!(identity::is_protected(&home.path("identity.key")));
@@ -92,7 +92,7 @@ fn a_protected_node_needs_its_key_wherever_that_lies() {
 
 #[test]
 fn keys_that_protect_nothing_are_refused() {
-    let home = Home::new();
+    let home = StoppedNode::new();
     let before = fs::read(home.path("identity.key")).expect("init made it");
     home.fails(&["identity", "protect", "--key-file", &home.key("short", "12345678901")], &[], "at least 12 bytes");
     home.fails(&["identity", "protect", "--key-file", &home.key("empty", "")], &[], "1 to 1024 bytes");
@@ -113,7 +113,7 @@ fn load(path: &Path, text: Option<&str>, crypto: &Crypto) -> Result<[u8; 128], I
 }
 
 #[test]
-fn an_interrupted_change_leaves_one_that_is_whole() {
+fn interrupted_change_leaves_an_intact_identity() {
     let (directory, crypto) = (tempfile::tempdir().expect("a directory"), production());
     let path = directory.path().join("identity.key");
     let keys = IdentityKeys::generate(&crypto);
@@ -135,7 +135,7 @@ fn an_interrupted_change_leaves_one_that_is_whole() {
 }
 
 #[test]
-fn a_damaged_file_is_told_from_a_wrong_key() {
+fn damaged_file_is_distinguished_from_a_wrong_key() {
     let (directory, crypto) = (tempfile::tempdir().expect("a directory"), production());
     let path = directory.path().join("identity.key");
     let keys = IdentityKeys::generate(&crypto);

@@ -5,8 +5,8 @@ use symbolon_api::import::{ImportOptions, ImportReport, ImportedGroup, ImportedU
 use symbolon_core::config::MAX_IMPORT_BATCH;
 use symbolon_server::http::{report_shared_emails, split_import};
 
-use crate::common::solo::Solo;
-use crate::common::{World, at};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, at};
 
 /// More users than fit into one batch.
 const USERS: usize = MAX_IMPORT_BATCH + 10;
@@ -27,11 +27,11 @@ fn options() -> ImportOptions {
 
 #[test]
 fn command_changes_nothing_until_the_file_is_valid_and_confirmed() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let file = at(solo.dir.path(), "users.csv");
     let save = |rows: &str| std::fs::write(&file, format!("username,email,groups\n{rows}")).expect("a writable file");
     let import = |flags: &[&str]| {
-        let output = solo.runs(&[&["--json", "import", "csv", &file], flags].concat(), "");
+        let output = solo.run(&[&["--json", "import", "csv", &file], flags].concat(), "");
         (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap_or_default())
     };
     let rows: String = (0..USERS).map(|number| format!("user{number},user{number}@example.org,crew\n")).collect();
@@ -41,32 +41,32 @@ fn command_changes_nothing_until_the_file_is_valid_and_confirmed() {
     assert_eq!(import(&[]).0, Some(2));
     let (code, plan) = import(&["--plan", "--map-user", "alice=ada"]);
     assert_eq!((code, &plan["users"]["created"], &plan["imported"]), (Some(0), &json!(USERS + 1), &json!(false)));
-    solo.refuses(&["user", "show", "user0"]);
+    solo.run_failing(&["user", "show", "user0"]);
 
     let (code, report) = import(&["--yes", "--map-user", "alice=ada"]);
     assert_eq!((code, &report["imported"]), (Some(0), &json!(true)), "{report}");
-    assert_eq!(solo.tells(&["user", "show", "ada"], "")["groups"], json!(["crew"]));
+    assert_eq!(solo.run_json(&["user", "show", "ada"], "")["groups"], json!(["crew"]));
     let (code, again) = import(&["--yes"]);
     assert_eq!((code, &again["users"]["already_imported"]), (Some(0), &json!(USERS + 1)), "{again}");
     assert_eq!(again["imported"], false);
 
     let sparse = std::fs::File::create(&file).expect("a writable file");
     sparse.set_len(symbolon_import::MAX_BYTES as u64 + 1).expect("a sparse file");
-    assert!(solo.refuses(&["import", "csv", &file, "--plan"]).contains("512 MiB"));
+    assert!(solo.run_failing(&["import", "csv", &file, "--plan"]).contains("512 MiB"));
 }
 
 #[test]
 fn directory_addresses_reach_saml_apps_only_if_they_are_trusted() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let saml = ["saml_entity_id=sp", "saml_acs_urls=https://sp.example/acs", "saml_name_id=email"];
-    solo.tells(&[&["app", "add", "crm"][..], &saml].concat(), "");
+    solo.run_json(&[&["app", "add", "crm"][..], &saml].concat(), "");
     let file = at(solo.dir.path(), "users.ldif");
     for (user, flags, reason) in [("ada", &[][..], json!("no_name_id")), ("zoe", &["--trust-email"], Value::Null)] {
         std::fs::write(&file, format!("dn: uid={user}\nuid: {user}\nmail: {user}@example.org\n"))
             .expect("a writable file");
-        let plan = solo.tells(&[&["import", "ldif", &file, "--yes"], flags].concat(), "");
+        let plan = solo.run_json(&[&["import", "ldif", &file, "--yes"], flags].concat(), "");
         assert_eq!(plan["notes"].to_string().contains("unverified"), flags.is_empty(), "{plan}");
-        let why = solo.runs(&["--json", "why", user, "crm"], "");
+        let why = solo.run(&["--json", "why", user, "crm"], "");
         let verdict: Value = serde_json::from_slice(&why.stdout).expect("JSON");
         assert_eq!((why.status.success(), &verdict["reason"]), (reason.is_null(), &reason));
     }
@@ -74,14 +74,14 @@ fn directory_addresses_reach_saml_apps_only_if_they_are_trusted() {
 
 #[test]
 fn second_keycloak_realm_is_refused_unless_it_is_merged() {
-    let solo = Solo::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let solo = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
     let import = |realm: &str, flags: &[&str]| {
         let file = at(solo.dir.path(), "realm.json");
         let app = json!({ "clientId": format!("{realm}-app"), "redirectUris": ["https://app.example/callback"] });
         let user = json!({ "id": format!("{realm}-id"), "username": format!("{realm}-user"), "enabled": true });
         let export = json!({ "realm": realm, "enabled": true, "clients": [app], "users": [user] });
         std::fs::write(&file, export.to_string()).expect("a writable file");
-        let output = solo.runs(&[&["--json", "import", "keycloak", &file, "--yes"], flags].concat(), "");
+        let output = solo.run(&[&["--json", "import", "keycloak", &file, "--yes"], flags].concat(), "");
         let plan: Value = serde_json::from_slice(&output.stdout).expect("a plan");
         assert_eq!(plan["imported"], output.status.success(), "{plan}");
         plan
@@ -90,7 +90,7 @@ fn second_keycloak_realm_is_refused_unless_it_is_merged() {
     assert_eq!(import("second", &[])["errors"][0]["location"], "realms first, second");
     assert_eq!(import("first", &[])["realm_urls"], "first");
     assert_eq!(import("second", &["--no-realm-urls"])["imported"], false);
-    solo.refuses(&["user", "show", "second-user"]);
+    solo.run_failing(&["user", "show", "second-user"]);
     assert_eq!(import("second", &["--merge-realms", "--no-realm-urls"])["users"]["created"], 1);
     assert_eq!(import("second", &[])["realm_urls"], "second");
 }
@@ -100,15 +100,16 @@ async fn interrupted_import_completes_after_a_restart_and_every_user_is_in_the_a
     let eva =
         ImportedUser { name: "eva".into(), password: Some("a plain password".to_owned().into()), ..user(USERS) };
     let batches = split_import(records((0..USERS).map(user).chain([eva])), &options()).expect("valid records");
-    let send =
-        async |world: &World, path: &str, batch: usize| world.json("POST", path, Some(json!(batches[batch]))).await;
-    let world = World::plain().await;
+    let send = async |world: &TestNode, path: &str, batch: usize| {
+        world.json("POST", path, Some(json!(batches[batch]))).await
+    };
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     assert_eq!(send(&world, "/api/admin/import/plan", 1).await.expect(200).json()["errors"], json!([]));
     send(&world, "/api/admin/import", 1).await.error(400, "invalid");
     send(&world, "/api/admin/import", 0).await.expect(200);
 
-    let world = World::of(world.stop().await, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let world = TestNode::start_in(world.stop().await, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     world.login("alice", "alice123").await.expect(200);
     for (batch, created) in [(0, 0), (1, 12), (1, 0)] {
         let report = send(&world, "/api/admin/import", batch).await.expect(200).json();
@@ -166,7 +167,7 @@ fn batches_respect_the_limits_and_duplicates_between_them_are_found() {
 
 #[test]
 fn keycloak_repair_replaces_copied_claims_once() {
-    let solo = Solo::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let solo = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
     let file = at(solo.dir.path(), "realm.json");
     let config = json!({ "claim.name": "team", "user.attribute": "unit", "id.token.claim": "true" });
     let mapper = json!({ "protocolMapper": "oidc-usermodel-attribute-mapper", "config": config });
@@ -175,10 +176,10 @@ fn keycloak_repair_replaces_copied_claims_once() {
         "users": [{ "id": "1", "username": "eva", "enabled": true, "attributes": { "unit": ["a"] } }],
     });
     std::fs::write(&file, export.to_string()).expect("a writable file");
-    let repair = |flag: &str| solo.tells(&["import", "keycloak", &file, "--repair", flag], "");
-    let run = |line: &str| solo.tells(&Vec::from_iter(line.split(' ')), "");
-    solo.refuses(&["import", "keycloak", &file, "--repair", "--yes"]);
-    assert_eq!(solo.tells(&["import", "keycloak", &file, "--yes"], "")["verdicts"][0]["client_id"], "wiki");
+    let repair = |flag: &str| solo.run_json(&["import", "keycloak", &file, "--repair", flag], "");
+    let run = |line: &str| solo.run_json(&Vec::from_iter(line.split(' ')), "");
+    solo.run_failing(&["import", "keycloak", &file, "--repair", "--yes"]);
+    assert_eq!(solo.run_json(&["import", "keycloak", &file, "--yes"], "")["verdicts"][0]["client_id"], "wiki");
     assert_eq!(repair("--yes")["has_changes"], false);
 
     // The state after an import without mappings, and a later edit of the claim.

@@ -9,7 +9,7 @@ use serde_json::json;
 use symbolon_core::login::foreign_hash::parse;
 use symbolon_server::crypto::password::verify;
 
-use crate::common::World;
+use crate::common::TestNode;
 
 /// A password that is short and not in normalized form, and the normalized one.
 const TYPED: &str = "Pa\u{308}ss wo\u{308}rd";
@@ -73,7 +73,7 @@ fn every_format_matches_only_its_password() {
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "the delay is a real timer")]
 async fn first_use_upgrades_passwords_and_secrets() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let users = [("ada", HASHES[0]), ("long", TRUNCATED), ("fast", HASHES[HASHES.len() - 1]), ("slow", SLOW)];
     let users = users.map(|(name, hash)| json!({ "name": name, "password_hash": hash }));

@@ -1,4 +1,5 @@
-//! What `symbolon init` makes: names, the issuer that stands for a whole cluster, certificates, and an identity that is never replaced.
+//! `symbolon init` creates the node name, the cluster's issuer URL, certificates, and an identity that is never
+//! overwritten.
 
 use std::fs;
 use std::path::Path;
@@ -33,7 +34,7 @@ fn covers(home: &str, host: &[u8]) -> bool {
 }
 
 #[test]
-fn one_issuer_stands_for_all_nodes_and_is_in_all_certificates() {
+fn nodes_share_one_issuer_that_all_certificates_cover() {
     let dir = tempfile::tempdir().expect("a directory");
     let (first, second) = (at(dir.path(), "n1"), at(dir.path(), "n2"));
     let said = init(&[&first, "--listen", "10.0.0.1:8443", "--issuer", "https://id.example.org"]);
@@ -47,7 +48,7 @@ fn one_issuer_stands_for_all_nodes_and_is_in_all_certificates() {
 }
 
 #[test]
-fn an_issuer_that_is_the_address_of_one_node_is_told() {
+fn issuer_that_names_a_single_node_is_reported() {
     let dir = tempfile::tempdir().expect("a directory");
     let (first, second) = (at(dir.path(), "n1"), at(dir.path(), "n2"));
     init(&[&first, "--listen", "0.0.0.0:8443", "--address", "https://n1.example.org:8443"]);
@@ -72,7 +73,7 @@ fn an_issuer_that_serve_would_refuse_is_refused_at_once() {
 }
 
 #[test]
-fn a_node_is_named_after_its_directory_and_never_like_the_other() {
+fn node_gets_a_unique_name_from_its_directory() {
     let dir = tempfile::tempdir().expect("a directory");
     let (first, second, third) = (at(dir.path(), "n1"), at(dir.path(), "n2"), at(dir.path(), "n3"));
     init(&[&first]);
@@ -88,7 +89,7 @@ fn a_node_is_named_after_its_directory_and_never_like_the_other() {
 }
 
 #[test]
-fn what_a_crash_left_behind_is_replaced() {
+fn leftovers_of_a_crash_are_replaced() {
     let dir = tempfile::tempdir().expect("a directory");
     let home = at(dir.path(), "n1");
     fs::create_dir_all(format!("{home}/tls")).expect("our directory");

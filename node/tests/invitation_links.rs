@@ -3,25 +3,25 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 use crate::link_journeys::{self, command};
 
 const PASSWORD: &str = "violet harbor quartz 41";
 
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/class", Some(json!({}))).await.expect(200);
     world
 }
 
-async fn read(world: &World, path: &str) -> Value {
+async fn read(world: &TestNode, path: &str) -> Value {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
 /// Creates an invitation, and returns its ID and the path of its link.
-async fn create(world: &World, body: Value) -> (String, String) {
+async fn create(world: &TestNode, body: Value) -> (String, String) {
     let created = world.json("POST", "/api/admin/invitations", Some(body)).await.expect(201);
     assert_eq!(created.header("cache-control"), "no-store");
     let text = |field: &str| created.json()[field].as_str().expect("a string").replace(ISSUER, "");

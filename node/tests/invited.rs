@@ -4,16 +4,16 @@ use hyper::Request;
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{self, World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{self, TestNode, directory};
 use crate::software_key::SoftwareKey;
 
-const GOOD: &str = "a long new password";
+const NEW_PASSWORD: &str = "a long new password";
 
 /// A node where alice administers, and eva has no password yet.
-async fn world() -> World {
+async fn world() -> TestNode {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::directory(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
     let eva = json!({ "username": "eva", "given_name": "Eva <3" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
@@ -21,7 +21,7 @@ async fn world() -> World {
 }
 
 /// A link that alice makes, without the issuer.
-async fn link(world: &World, user: &str, purpose: &str) -> String {
+async fn link(world: &TestNode, user: &str, purpose: &str) -> String {
     let made = world.json("POST", &format!("/api/admin/users/{user}/{purpose}"), None).await.expect(201);
     assert_eq!(made.header("cache-control"), "no-store");
     let address = made.json()["link"].as_str().expect("a link").to_owned();
@@ -29,7 +29,7 @@ async fn link(world: &World, user: &str, purpose: &str) -> String {
 }
 
 #[tokio::test]
-async fn an_invitation_leads_to_a_password_and_in() {
+async fn invitation_sets_a_password_and_signs_in() {
     let world = world().await;
     let link = link(&world, "EVA", "invitation").await;
     let value = link.strip_prefix("/ui/link/").expect("a page of ours");
@@ -52,9 +52,9 @@ async fn an_invitation_leads_to_a_password_and_in() {
     assert!(short.contains("at least 12 characters"), "{short}");
     let foreign =
         Request::post("/ui/link").header("content-type", common::FORM).header("origin", "https://evil.example");
-    browser.send(foreign, format!("new={GOOD}")).await.expect(403);
+    browser.send(foreign, format!("new={NEW_PASSWORD}")).await.expect(403);
 
-    let set = browser.post("/ui/link", &[("new", GOOD)]).await.expect(303);
+    let set = browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(303);
     assert_eq!(set.header("location"), "/ui/my-apps?done=password");
     assert!(!browser.cookies.contains_key("symbolon_link"));
     let apps = html(&browser.get(set.header("location")).await.expect(200));
@@ -66,7 +66,7 @@ async fn an_invitation_leads_to_a_password_and_in() {
     world.json("PATCH", "/api/admin/settings/pages", Some(contact)).await.expect(200);
     let page = html(&late.get("/ui/link").await.expect(410));
     assert!(page.contains("This link is no longer valid") && page.contains("mailto:it@example.org"), "{page}");
-    late.post("/ui/link", &[("new", GOOD)]).await.expect(410);
+    late.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(410);
 
     // The audit trail records who made the link and who used it, but not its secret value.
     let trail = world.json("GET", "/api/admin/audit", None).await.expect(200);
@@ -81,7 +81,7 @@ async fn an_invitation_leads_to_a_password_and_in() {
 }
 
 #[tokio::test]
-async fn a_passkey_can_stand_in_the_place_of_the_first_password() {
+async fn invited_user_can_choose_a_passkey_instead_of_a_password() {
     let world = world().await;
     let link = link(&world, "eva", "invitation").await;
     let mut browser = Browser::new(&world);
@@ -102,7 +102,7 @@ async fn a_passkey_can_stand_in_the_place_of_the_first_password() {
     let mut browser = Browser::new(&world);
     browser.get(&link).await.expect(303);
     assert!(!html(&browser.get("/ui/link").await.expect(200)).contains("data-passkey-add"));
-    let set = browser.post("/ui/link", &[("new", GOOD)]).await.expect(303);
+    let set = browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(303);
     let page = html(&browser.get(set.header("location")).await.expect(200));
     assert!(page.contains("Remove any that you do not recognize") && page.contains("Passkey"), "{page}");
     let id = common::browser::value(&page, "remove");
@@ -132,9 +132,9 @@ async fn links_are_made_by_administrators_and_broken_ones_say_what_to_do() {
 
 #[test]
 fn commands_print_a_link_and_nothing_else() {
-    let node = Solo::start("");
+    let node = SingleNode::start("");
     let prints = |arguments: &[&str]| {
-        let output = node.runs(arguments, "");
+        let output = node.run(arguments, "");
         let (out, told) =
             [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).into();
         assert!(output.status.success() && out.lines().count() == 1 && out.contains("/ui/link/"), "{out}{told}");
@@ -142,19 +142,19 @@ fn commands_print_a_link_and_nothing_else() {
     };
     let told = prints(&["user", "invite", "Eva", "email=eva@example.org", "--group", "staff"]);
     assert!(told.contains("added user eva") && told.contains("single-use and expires on"), "{told}");
-    assert_eq!(node.tells(&["user", "show", "eva"], "")["groups"], json!(["staff"]));
+    assert_eq!(node.run_json(&["user", "show", "eva"], "")["groups"], json!(["staff"]));
     assert!(prints(&["user", "invite", "eva"]).contains("already exists and was not changed"));
     prints(&["user", "reset", "EVA"]);
-    assert_eq!(node.tells(&["user", "reset", "eva"], "")["username"], "eva");
-    assert!(node.refuses(&["user", "invite", "bob"]).contains("symbolon user reset bob"));
-    assert!(node.refuses(&["user", "invite", "ivo", "password=secret"]).contains("chooses their own password"));
-    assert!(node.refuses(&["user", "invite", "email=eva@example.org"]).contains("the username is missing"));
-    assert!(node.refuses(&["user", "reset", "nobody"]).contains("user \"nobody\" does not exist"));
+    assert_eq!(node.run_json(&["user", "reset", "eva"], "")["username"], "eva");
+    assert!(node.run_failing(&["user", "invite", "bob"]).contains("symbolon user reset bob"));
+    assert!(node.run_failing(&["user", "invite", "ivo", "password=secret"]).contains("chooses their own password"));
+    assert!(node.run_failing(&["user", "invite", "email=eva@example.org"]).contains("the username is missing"));
+    assert!(node.run_failing(&["user", "reset", "nobody"]).contains("user \"nobody\" does not exist"));
 }
 
 #[tokio::test]
-async fn a_helper_gives_people_a_way_in_and_changes_nothing_else() {
-    let world = World::of(directory(), &[("SYMBOLON_USERS__HELPER_GROUP", "staff")]).await;
+async fn help_desk_can_create_links_but_change_nothing_else() {
+    let world = TestNode::start_in(directory(), &[("SYMBOLON_USERS__HELPER_GROUP", "staff")]).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     world.login("bob", "alice123").await.expect(200);

@@ -1,4 +1,5 @@
-//! Hosts bring in nodes with tickets of Kerberos: a real KDC of MIT on loopback. For builds with the feature `kerberos`.
+//! Joining a cluster with a Kerberos host ticket, tested against a real MIT KDC on loopback. Requires the `kerberos`
+//! feature.
 #![cfg(feature = "kerberos")]
 
 mod common;
@@ -9,14 +10,14 @@ use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use common::{Answer, PATIENCE, Process, World, at, free_address};
+use common::{Process, TEST_TIMEOUT, TestNode, TestResponse, at, free_address};
 use http_body_util::Full;
 use hyper::Request;
 use libgssapi::context::{ClientCtx, CtxFlags, SecurityContext};
 use libgssapi::name::Name;
 use libgssapi::oid::{GSS_MECH_SPNEGO, GSS_NT_HOSTBASED_SERVICE};
 use serde_json::{Value, json};
-use symbolon_core::admin::{PeerInfo, joining, welcoming};
+use symbolon_core::admin::{PeerInfo, join_message, welcome_message};
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::login::NegotiateToken;
 use symbolon_core::replica::IdentityKeys;
@@ -129,7 +130,7 @@ impl Realm {
     }
 
     /// Asserts that a node may not join, and that it reports `why`.
-    fn is_refused(&mut self, name: &str, host: &str, why: &str) {
+    fn assert_rejected(&mut self, name: &str, host: &str, why: &str) {
         self.serve(name, host, true);
         let process = self.running.last_mut().expect("it was started");
         assert!(!process.0.wait().expect("it ends").success());
@@ -138,7 +139,7 @@ impl Realm {
     }
 
     /// What a command prints as JSON; `null` if it fails.
-    fn ask(&self, name: &str, command: &[&str]) -> Value {
+    fn run_json(&self, name: &str, command: &[&str]) -> Value {
         let config = self.config(name);
         let done = common::symbolon(&[&["--json", "--config", &config], command].concat());
         serde_json::from_slice(&done.stdout).unwrap_or_default()
@@ -157,21 +158,21 @@ impl Realm {
     fn until_members_are(&self, name: &str, expected: &[&str]) {
         let begun = Instant::now();
         loop {
-            let members = self.ask(name, &["cluster", "list"]);
+            let members = self.run_json(name, &["cluster", "list"]);
             let names = members.as_array().into_iter().flatten().filter_map(|member| member["name"].as_str());
             let mut names: Vec<&str> = names.collect();
             names.sort_unstable();
             if names == expected {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "{name} knows {names:?}, and not {expected:?}");
+            assert!(begun.elapsed() < TEST_TIMEOUT, "{name} knows {names:?}, and not {expected:?}");
             std::thread::sleep(Duration::from_millis(50));
         }
     }
 }
 
 #[test]
-fn a_host_brings_in_one_node_after_the_other() {
+fn host_enrolls_successive_nodes() {
     let Some(mut realm) = Realm::start() else { return };
     let gossip = format!("kerberos_realm = \"{REALM}\"\nallowed_nodes = [\"127.0.0.2\"]\n");
     realm.init("n1", "127.0.0.1", &gossip);
@@ -184,19 +185,19 @@ fn a_host_brings_in_one_node_after_the_other() {
         realm.until_members_are(name, &["n1", "n2"]);
     }
     realm.init("n3", "127.0.0.2", "");
-    realm.is_refused("n3", "127.0.0.2", "this host already has a node");
-    realm.is_refused("n3", "127.0.0.3", "to a keytab that contains HTTP/127.0.0.2");
+    realm.assert_rejected("n3", "127.0.0.2", "this host already has a node");
+    realm.assert_rejected("n3", "127.0.0.3", "to a keytab that contains HTTP/127.0.0.2");
     realm.init("n4", "127.0.0.3", "");
-    realm.is_refused("n4", "127.0.0.3", "not listed in gossip.allowed_nodes or in the directory");
+    realm.assert_rejected("n4", "127.0.0.3", "not listed in gossip.allowed_nodes or in the directory");
 
-    assert_eq!(realm.ask("n2", &["cluster", "leave"])["state"], "left");
+    assert_eq!(realm.run_json("n2", &["cluster", "leave"])["state"], "left");
     realm.until_members_are("n1", &["n1"]);
     realm.serve("n3", "127.0.0.2", true);
     realm.until_members_are("n1", &["n1", "n3"]);
     let expelled = realm.expel("n1", "n3");
     assert!(expelled.status.success(), "{expelled:?}");
     realm.init("n5", "127.0.0.2", "");
-    realm.is_refused("n5", "127.0.0.2", "an administrator must invite the new node");
+    realm.assert_rejected("n5", "127.0.0.2", "an administrator must invite the new node");
 }
 
 /// Kerberos reads the environment of its process, so these tests run in one of their own, which has the keys of all hosts.
@@ -211,13 +212,13 @@ fn tickets_are_judged() {
 }
 
 /// A node that wants to join.
-struct Newcomer {
+struct JoiningNode {
     info: PeerInfo,
     body: Value,
 }
 
-impl Newcomer {
-    fn at(host: &str) -> Newcomer {
+impl JoiningNode {
+    fn at(host: &str) -> JoiningNode {
         let keys = IdentityKeys::generate(&crypto::production());
         let info = PeerInfo {
             node: keys.node(),
@@ -232,30 +233,30 @@ impl Newcomer {
             "kem_public_key_der": encode(&spki_der_ml_kem(&info.kem_key)),
             "gossip_signing_pub_key_der": encode(&spki_der_p256(&info.gossip_key)),
             "address": info.address,
-            "by_newcomer": encode(&keys.signer().sign(&joining(&info))),
+            "by_newcomer": encode(&keys.signer().sign(&join_message(&info))),
         });
-        Newcomer { info, body }
+        JoiningNode { info, body }
     }
 
     /// Gets a Kerberos ticket of `host` for the member on 127.0.0.1, bound to the keys of the joining node.
     async fn ticket(&self, host: &str) -> Ticket {
-        let kerberos = kerberos::of_this_build().expect("this build knows Kerberos");
-        let asked = kerberos.ask(host.to_owned(), "127.0.0.1".to_owned(), joining(&self.info));
+        let kerberos = kerberos::implementation().expect("this build knows Kerberos");
+        let asked = kerberos.ask(host.to_owned(), "127.0.0.1".to_owned(), join_message(&self.info));
         asked.await.unwrap_or_else(|problem| panic!("{host}: {problem}"))
     }
 
-    async fn show(&self, world: &World, token: &[u8]) -> Answer {
-        knock(world, Some(&format!("Negotiate {}", STANDARD.encode(token))), self.body.to_string()).await
+    async fn present_ticket(&self, world: &TestNode, token: &[u8]) -> TestResponse {
+        request_join(world, Some(&format!("Negotiate {}", STANDARD.encode(token))), self.body.to_string()).await
     }
 
-    async fn is_refused(&self, world: &World, host: &str, why: &str) {
+    async fn assert_rejected(&self, world: &TestNode, host: &str, why: &str) {
         let ticket = self.ticket(host).await;
-        let answer = self.show(world, &ticket.token).await.error(403, "not_admitted").json();
+        let answer = self.present_ticket(world, &ticket.token).await.error(403, "not_admitted").json();
         assert!(answer["message"].as_str().is_some_and(|said| said.contains(why)), "{answer}");
     }
 }
 
-async fn knock(world: &World, right: Option<&str>, body: String) -> Answer {
+async fn request_join(world: &TestNode, right: Option<&str>, body: String) -> TestResponse {
     let mut request = Request::post("/api/gossip/register-kem").header("content-type", "application/json");
     if let Some(right) = right {
         request = request.header("authorization", right);
@@ -264,17 +265,17 @@ async fn knock(world: &World, right: Option<&str>, body: String) -> Answer {
 }
 
 /// A node on 127.0.0.1 that takes hosts of this realm, if they are allowed.
-async fn member(realm: &str, allowed: &str) -> World {
+async fn member(realm: &str, allowed: &str) -> TestNode {
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_GOSSIP__KERBEROS_REALM", realm),
         ("SYMBOLON_GOSSIP__ALLOWED_NODES", allowed),
     ];
-    World::of(common::directory(), &environment).await
+    TestNode::start_in(common::directory(), &environment).await
 }
 
 /// The number of nodes that this node regards as members.
-async fn members(world: &World) -> usize {
+async fn members(world: &TestNode) -> usize {
     world.login("alice", "alice123").await.expect(200);
     let told = world.json("GET", "/api/admin/members", None).await.expect(200).json();
     told["members"].as_array().expect("a list").len()
@@ -282,58 +283,58 @@ async fn members(world: &World) -> usize {
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
-async fn a_host_that_is_named_brings_in_its_own_node() {
+async fn allowed_host_enrolls_its_own_node() {
     let world = member(REALM, "127.0.0.2, 127.0.0.3").await;
-    let newcomer = Newcomer::at("127.0.0.2");
+    let newcomer = JoiningNode::at("127.0.0.2");
     // Joining works a second time, since the first answer may have been lost.
     for says_another_text in [true, false] {
         let Ticket { token, check } = newcomer.ticket("127.0.0.2").await;
-        let answer = newcomer.show(&world, &token).await.expect(200);
+        let answer = newcomer.present_ticket(&world, &token).await.expect(200);
         let shown = answer.header("www-authenticate").strip_prefix("Negotiate ").expect("an answer of Kerberos");
         let (shown, body) = (STANDARD.decode(shown).expect("base64"), answer.json());
         let signature = URL_SAFE_NO_PAD.decode(body["signature"].as_str().expect("text")).expect("base64url");
-        let mut text = welcoming(newcomer.info.node, body["welcome"].as_str().expect("text"));
+        let mut text = welcome_message(newcomer.info.node, body["welcome"].as_str().expect("text"));
         text.extend(says_another_text.then_some(b' '));
         let checked = check(TicketReply { answer: &shown, text: &text, signature: &signature });
         assert_eq!(checked.is_err(), says_another_text, "{checked:?}");
     }
-    Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "this host already has a node").await;
-    Newcomer::at("127.0.0.3").is_refused(&world, "127.0.0.2", "does not match its Kerberos ticket").await;
-    Newcomer::at("127.0.0.4").is_refused(&world, "127.0.0.4", "not listed in gossip.allowed_nodes").await;
+    JoiningNode::at("127.0.0.2").assert_rejected(&world, "127.0.0.2", "this host already has a node").await;
+    JoiningNode::at("127.0.0.3").assert_rejected(&world, "127.0.0.2", "does not match its Kerberos ticket").await;
+    JoiningNode::at("127.0.0.4").assert_rejected(&world, "127.0.0.4", "not listed in gossip.allowed_nodes").await;
     assert_eq!(members(&world).await, 2);
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
-async fn where_nobody_is_named_nobody_comes() {
+async fn empty_allowlist_admits_no_host() {
     let world = member(REALM, "").await;
     for host in &HOSTS[1..] {
-        Newcomer::at(host).is_refused(&world, host, "not listed in gossip.allowed_nodes").await;
+        JoiningNode::at(host).assert_rejected(&world, host, "not listed in gossip.allowed_nodes").await;
     }
     assert_eq!(members(&world).await, 1);
     world.stop().await;
     let world = member("OTHER.EXAMPLE", "127.0.0.2").await;
-    Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "in this cluster's realm").await;
+    JoiningNode::at("127.0.0.2").assert_rejected(&world, "127.0.0.2", "in this cluster's realm").await;
     world.stop().await;
     let world = member("", "127.0.0.2").await;
-    knock(&world, None, String::new()).await.error(404, "off");
+    request_join(&world, None, String::new()).await.error(404, "off");
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
-async fn without_a_good_ticket_there_is_a_challenge() {
+async fn request_without_a_valid_ticket_is_challenged() {
     let world = member(REALM, "127.0.0.2").await;
-    let newcomer = Newcomer::at("127.0.0.2");
+    let newcomer = JoiningNode::at("127.0.0.2");
     let (body, token) = (newcomer.body.to_string(), newcomer.ticket("127.0.0.2").await.token);
     let cut = format!("Negotiate {}", STANDARD.encode(&token[..token.len() / 2]));
     for right in ["Negotiate", "Negotiate ", "Negotiate !", "Negotiate AAAA", "Basic YTpi", &cut] {
-        let answer = knock(&world, Some(right), body.clone()).await.error(401, "no_ticket");
+        let answer = request_join(&world, Some(right), body.clone()).await.error(401, "no_ticket");
         assert_eq!(answer.header("www-authenticate"), "Negotiate", "{right}");
     }
     // Kerberos clients usually begin with a request without a ticket.
-    let answer = knock(&world, None, String::new()).await.error(401, "no_ticket");
+    let answer = request_join(&world, None, String::new()).await.error(401, "no_ticket");
     assert_eq!(answer.header("www-authenticate"), "Negotiate");
     assert_eq!(members(&world).await, 1);
     world.stop().await;
@@ -341,24 +342,24 @@ async fn without_a_good_ticket_there_is_a_challenge() {
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
-async fn a_ticket_is_good_once_and_for_one_node() {
+async fn ticket_is_single_use_and_bound_to_one_node() {
     let world = member(REALM, "127.0.0.2").await;
-    let (newcomer, thief) = (Newcomer::at("127.0.0.2"), Newcomer::at("127.0.0.2"));
+    let (newcomer, thief) = (JoiningNode::at("127.0.0.2"), JoiningNode::at("127.0.0.2"));
     let token = newcomer.ticket("127.0.0.2").await.token;
-    thief.show(&world, &token).await.error(401, "no_ticket");
+    thief.present_ticket(&world, &token).await.error(401, "no_ticket");
     // A ticket as browsers make it, which is not bound to any message.
     let name = Name::new(b"HTTP@127.0.0.1", Some(GSS_NT_HOSTBASED_SERVICE)).expect("a name");
     let mut loose = ClientCtx::new(None, name, CtxFlags::GSS_C_MUTUAL_FLAG, Some(GSS_MECH_SPNEGO));
     let loose = loose.step(None, None).expect("the cache has a ticket").expect("a token");
-    let kerberos = kerberos::of_this_build().expect("this build knows Kerberos");
-    let judged = kerberos.accept(loose.to_vec(), joining(&thief.info)).await;
+    let kerberos = kerberos::implementation().expect("this build knows Kerberos");
+    let judged = kerberos.accept(loose.to_vec(), join_message(&thief.info)).await;
     assert_eq!(judged.err().as_deref(), Some("the ticket's channel bindings do not match this request"));
     assert_eq!(members(&world).await, 1);
 
     let token = newcomer.ticket("127.0.0.2").await.token;
-    newcomer.show(&world, &token).await.expect(200);
-    newcomer.show(&world, &token).await.error(401, "no_ticket");
-    let judged = kerberos.accept(token, joining(&newcomer.info)).await;
+    newcomer.present_ticket(&world, &token).await.expect(200);
+    newcomer.present_ticket(&world, &token).await.error(401, "no_ticket");
+    let judged = kerberos.accept(token, join_message(&newcomer.info)).await;
     assert!(judged.as_ref().is_err_and(|problem| problem.contains("replay")), "{:?}", judged.err());
     world.stop().await;
 }

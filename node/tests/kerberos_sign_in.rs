@@ -7,14 +7,14 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::admin::SetPolicies;
-use symbolon_core::ask::Actor;
 use symbolon_core::config::{MAX_HBAC_RULES, MAX_KERBEROS_TOKEN_BYTES};
-use symbolon_core::testkit::kerberos::Wrapping;
-use symbolon_server::runtime::ports::{AcceptError, Acceptor, Pending, Ports, VerifiedTicket};
+use symbolon_core::request::Actor;
+use symbolon_core::testkit::kerberos::TokenFraming;
+use symbolon_server::runtime::ports::{AcceptError, Acceptor, BoxFuture, Ports, VerifiedTicket};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::slapd::{self, READER, Slapd};
-use crate::common::{Answer, Gate, World, at, directory, symbolon};
+use crate::common::{TestNode, TestResponse, WriteGate, at, directory, symbolon};
 
 const BASE: &str = "dc=example,dc=org";
 const PAGE: &str = "/ui/sign-in";
@@ -29,7 +29,7 @@ impl Acceptor for TestAcceptor {
         true
     }
 
-    fn verify(&self, token: Vec<u8>) -> Pending<Result<VerifiedTicket, AcceptError>> {
+    fn verify(&self, token: Vec<u8>) -> BoxFuture<Result<VerifiedTicket, AcceptError>> {
         let text = String::from_utf8_lossy(&token);
         let principal = text.split_once("<<<").and_then(|(_, rest)| Some(rest.split_once(">>>")?.0.to_owned()));
         let verified = principal.map(|principal| VerifiedTicket { principal, output: b"mutual".to_vec() });
@@ -91,14 +91,14 @@ fn domain() -> String {
 }
 
 /// Starts slapd and a node whose administrator is signed in. The directory is set in the cluster's settings.
-async fn start() -> (Slapd, World) {
+async fn start() -> (Slapd, TestNode) {
     let dir = directory();
     let schema = include_str!("common/freeipa.schema");
     let slapd = Slapd::start(&dir.path().join("node/tls"), schema, &(domain() + &rule("all", ALLOW_ALL)));
     let ca = std::fs::read_to_string(dir.path().join("node/tls/ca.pem")).expect("init wrote it");
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let with_acceptor = |ports: &mut Ports| ports.acceptor = Some(Arc::new(TestAcceptor));
-    let world = World::begin_on(dir, &environment, Gate::default(), with_acceptor).await;
+    let world = TestNode::spawn_with(dir, &environment, WriteGate::default(), with_acceptor).await;
     world.ready().await;
     world.login("alice", "alice123").await.expect(200);
     let values = json!({
@@ -111,15 +111,15 @@ async fn start() -> (Slapd, World) {
     (slapd, world)
 }
 
-async fn configure(world: &World, values: Value) {
+async fn configure(world: &TestNode, values: Value) {
     world.json("PATCH", "/api/admin/settings/directory", Some(json!({ "values": values }))).await.expect(200);
 }
 
 fn token(principal: &str, authenticator: &str) -> Vec<u8> {
-    Wrapping::Windows.token(format!("<<<{principal}>>>").as_bytes(), authenticator.as_bytes())
+    TokenFraming::Windows.token(format!("<<<{principal}>>>").as_bytes(), authenticator.as_bytes())
 }
 
-async fn present(browser: &mut Browser<'_>, path: &str, token: &[u8]) -> Answer {
+async fn present(browser: &mut Browser<'_>, path: &str, token: &[u8]) -> TestResponse {
     let request = Request::get(path).header("authorization", format!("Negotiate {}", STANDARD.encode(token)));
     browser.send(request, String::new()).await
 }
@@ -138,19 +138,19 @@ async fn session(browser: &mut Browser<'_>) -> Value {
 
 #[tokio::test]
 async fn ticket_signs_in_only_its_own_active_directory_user_and_others_get_the_form() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let (mut slapd, world) = start().await;
     let large =
-        |bytes: usize| Wrapping::Spnego.token(&[&b"<<<zoe@EXAMPLE.ORG>>>"[..], &vec![0; bytes]].concat(), b"z");
+        |bytes: usize| TokenFraming::Spnego.token(&[&b"<<<zoe@EXAMPLE.ORG>>>"[..], &vec![0; bytes]].concat(), b"z");
     let cases = [
         (token("ada@EXAMPLE.ORG", "1"), 200, Some("ada")),
         (token("lovelace@EXAMPLE.ORG", "2"), 200, Some("ada")),
         (large(MAX_KERBEROS_TOKEN_BYTES - 200), 200, Some("zoe")),
         (large(MAX_KERBEROS_TOKEN_BYTES), 400, None),
-        (Wrapping::Bare.token(b"<<<ada@EXAMPLE.ORG>>>", b"1"), 400, None),
-        (Wrapping::Bare.token(b"forged", b"3"), 400, None),
+        (TokenFraming::Bare.token(b"<<<ada@EXAMPLE.ORG>>>", b"1"), 400, None),
+        (TokenFraming::Bare.token(b"forged", b"3"), 400, None),
         (b"NTLMSSP\0\x01\0\0\0".to_vec(), 200, None),
     ];
     let refused = ["Ada", "ada/admin", "a*", "alice", "dan", "eva", "twin"].map(|name| format!("{name}@EXAMPLE.ORG"));
@@ -183,7 +183,7 @@ async fn ticket_signs_in_only_its_own_active_directory_user_and_others_get_the_f
 
 #[tokio::test]
 async fn ticket_is_requested_only_where_it_is_enough_and_the_user_has_not_signed_out() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let (_slapd, world) = start().await;
@@ -231,7 +231,7 @@ async fn ticket_is_requested_only_where_it_is_enough_and_the_user_has_not_signed
 
 #[tokio::test]
 async fn hbac_group_follows_the_rules_at_password_sign_ins_and_rechecks() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let (mut slapd, world) = start().await;
@@ -259,7 +259,7 @@ async fn hbac_group_follows_the_rules_at_password_sign_ins_and_rechecks() {
     ];
     let mut browsers = [Browser::new(&world), Browser::new(&world)];
     for (index, (rules, expected)) in cases.into_iter().enumerate() {
-        slapd.hold(&(domain() + &rules));
+        slapd.replace_entries(&(domain() + &rules));
         if index % 2 == 1 {
             world.json("POST", "/api/admin/directory/recheck", Some(json!({}))).await.expect(200);
         }

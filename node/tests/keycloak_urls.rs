@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use symbolon_core::oauth::{MAX_FORM_BYTES, challenge};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{Answer, FORM, PATIENCE, World, directory};
+use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, directory};
 
 const SETTINGS: &str = "/api/admin/settings/keycloak";
 const REALM: &str = "https://id.example/realms/acme";
@@ -34,7 +34,7 @@ fn part(token: &str, index: usize) -> Value {
 }
 
 /// Opens a realm's page, and follows its redirect to the cluster's issuer.
-async fn open(browser: &mut Browser<'_>, path: &str) -> Answer {
+async fn open(browser: &mut Browser<'_>, path: &str) -> TestResponse {
     let redirect = browser.get(path).await.expect(303);
     browser.get(redirect.header("location").strip_prefix(ISSUER).expect("the cluster's issuer")).await
 }
@@ -64,23 +64,23 @@ async fn sign_in(browser: &mut Browser<'_>) -> Value {
     answer.json()
 }
 
-async fn refresh(world: &World, path: &str, tokens: &Value) -> Answer {
+async fn refresh(world: &TestNode, path: &str, tokens: &Value) -> TestResponse {
     let form = format!("grant_type=refresh_token&client_id=shop&refresh_token={}", text(tokens, "refresh_token"));
     world.form(path, None, &form).await
 }
 
-async fn introspect(world: &World, path: &str, tokens: &Value) -> Value {
+async fn introspect(world: &TestNode, path: &str, tokens: &Value) -> Value {
     world.form(path, None, &format!("{API}&token={}", text(tokens, "access_token"))).await.expect(200).json()
 }
 
 /// A node with the public app `shop` from Keycloak, the native service `api`, and roles for bob.
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_TOKENS__ID_TOKEN_ALGORITHMS", "ES256,RS256"),
     ];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let shop = json!({
         "client_id": "shop",
@@ -97,11 +97,11 @@ async fn world() -> World {
     }
     let roles = json!({ "claims": { "realm_roles": ["staff"], "client_roles": ["api:read"] } });
     world.json("PATCH", "/api/admin/users/bob", Some(roles)).await.expect(204);
-    tokio::time::timeout(PATIENCE, wait_for_rsa_key(&world)).await.expect("the node generates its RS256 key");
+    tokio::time::timeout(TEST_TIMEOUT, wait_for_rsa_key(&world)).await.expect("the node generates its RS256 key");
     world
 }
 
-async fn wait_for_rsa_key(world: &World) {
+async fn wait_for_rsa_key(world: &TestNode) {
     let is_usable = |key: &Value| key["alg"] == "RS256" && key["stage"] == "active";
     loop {
         let list = world.json("GET", "/api/admin/keys", None).await.expect(200).json();
@@ -112,7 +112,7 @@ async fn wait_for_rsa_key(world: &World) {
     }
 }
 
-async fn verify_documents(world: &World) {
+async fn verify_documents(world: &TestNode) {
     for prefix in ["", "/auth"] {
         let metadata = world.get(&format!("{prefix}{DISCOVERY}")).await.expect(200).json();
         assert_eq!(metadata["issuer"], REALM);

@@ -19,7 +19,7 @@ use symbolon_server::pki::tls;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::common::{PATIENCE, World, directory, free_address};
+use crate::common::{TEST_TIMEOUT, TestNode, directory, free_address};
 
 const BASE: &str = "dc=mail,dc=symbolon";
 const SERVICE: &str = "cn=service,dc=mail,dc=symbolon";
@@ -31,7 +31,7 @@ const ANY: &str = "(objectClass=*)";
 
 /// A node with the LDAP app `mail` for the group staff, which has bob and eva but not alice.
 struct Server {
-    world: World,
+    world: TestNode,
     secret: String,
 }
 
@@ -39,7 +39,7 @@ impl Server {
     async fn start(more: &[(&str, &str)]) -> Server {
         let [ldaps, starttls] = [(); 2].map(|()| free_address().to_string());
         let ports = [("SYMBOLON_LDAP__LISTEN", &*ldaps), ("SYMBOLON_LDAP__STARTTLS_LISTEN", &*starttls)];
-        let world = World::of(directory(), &[&ports[..], more].concat()).await;
+        let world = TestNode::start_in(directory(), &[&ports[..], more].concat()).await;
         world.login("alice", "alice123").await.expect(200);
         let app = json!({ "client_id": "mail", "client_name": "Mail", "ldap": true, "for": ["staff"] });
         let created = world.json("POST", "/api/admin/clients", Some(app)).await.expect(201).json();
@@ -82,7 +82,7 @@ impl Server {
         let mut stream = TcpStream::connect(self.starttls_address()).await.expect("it listens");
         stream.write_all(bytes).await.expect("it reads");
         let mut received = Vec::new();
-        tokio::time::timeout(PATIENCE, stream.read_to_end(&mut received)).await.expect("it closes").ok();
+        tokio::time::timeout(TEST_TIMEOUT, stream.read_to_end(&mut received)).await.expect("it closes").ok();
         received
     }
 }
@@ -312,7 +312,7 @@ async fn failing_binds_cannot_occupy_every_connection() {
             ldap
         });
     }
-    let refused = tokio::time::timeout(PATIENCE, clients.join_next()).await.expect("a bind returns busy");
+    let refused = tokio::time::timeout(TEST_TIMEOUT, clients.join_next()).await.expect("a bind returns busy");
     assert!(refused.expect("a client").expect("no panic").simple_bind("", "").await.is_err());
     assert_eq!(find(&mut server.service().await, EVA, Scope::Base, ANY).await.0, 0);
 }

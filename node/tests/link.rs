@@ -8,18 +8,20 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use common::{PATIENCE, World, at, directory, free_address, settings, symbolon};
+use common::{TEST_TIMEOUT, TestNode, at, directory, free_address, settings, symbolon};
 use http_body_util::Full;
 use hyper::Request;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::link::{FRAME_BYTES, HEADER_BYTES, Mode, Party, Place, Secret, SecretProof, Secrets, Status};
+use symbolon_core::link::{
+    FRAME_BYTES, HEADER_BYTES, Mode, Party, RequestTarget, Secret, SecretProof, Secrets, Status,
+};
 use symbolon_core::login::operator;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_server::cluster::link::{
-    HEAD_BYTES, Identity, Link, Links, MAX_AT_ONCE, MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, MemberAddresses, Slots,
+    HEAD_BYTES, Identity, Link, Links, MAX_HANDSHAKES, MAX_IN_FLIGHT, MAX_PER_ADDRESS, MemberAddresses, Slots,
     exporter,
 };
 use symbolon_server::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE, HttpNet, SECRET_HEADER};
@@ -27,9 +29,9 @@ use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::dial::TcpDial;
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::handle::{Handle, Input, Shared};
-use symbolon_server::runtime::ports::{Clock, Net, Outgoing, Payload};
-use symbolon_server::telemetry::{Facts, Meters};
+use symbolon_server::runtime::handle::{Handle, Input, SharedState};
+use symbolon_server::runtime::ports::{Clock, Net, Payload, PeerRequest};
+use symbolon_server::telemetry::{FactLogger, Metrics};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -42,7 +44,7 @@ const OTHER: &str = "a secret that nobody else in this cluster has";
 
 /// A node with a port for links, and the environment that made it.
 struct Member {
-    world: World,
+    world: TestNode,
     environment: Vec<(&'static str, String)>,
 }
 
@@ -56,7 +58,7 @@ impl Member {
             ("SYMBOLON_LINK__MODE", mode.to_owned()),
         ];
         environment.extend(secret.map(|secret| ("SYMBOLON_LINK__SECRET", secret.to_owned())));
-        let world = World::of(directory(), &borrowed(&environment)).await;
+        let world = TestNode::start_in(directory(), &borrowed(&environment)).await;
         world.login("alice", "alice123").await.expect(200);
         Member { world, environment }
     }
@@ -81,7 +83,7 @@ impl Member {
         lines.sum()
     }
 
-    /// Takes up other settings, as a process does on SIGHUP.
+    /// Reloads the node with changed settings, as SIGHUP does.
     async fn reload(&mut self, changes: &[(&'static str, &str)]) {
         self.environment.retain(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
         self.environment.extend(changes.iter().map(|(name, value)| (*name, (*value).to_owned())));
@@ -117,7 +119,7 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "not in time: {what}");
+    assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.is_ok(), "not in time: {what}");
 }
 
 /// Makes members know each other, and waits until each has links with all others.
@@ -134,12 +136,12 @@ fn pairs(members: &[Member]) -> impl Iterator<Item = (&Member, &Member)> {
         .filter(|(a, b)| a.id() != b.id())
 }
 
-async fn linked(members: &[Member]) {
+async fn wait_for_links(members: &[Member]) {
     until("all have links", async || members.iter().all(|member| member.links() == members.len() - 1)).await;
 }
 
 /// Defines a scope at the first member, and waits until all have it.
-async fn spread(members: &[Member], name: &str) {
+async fn replicate_scope(members: &[Member], name: &str) {
     let path = format!("/api/admin/scopes/{name}");
     members[0].world.json("PUT", &path, Some(json!({ "description": name }))).await.expect(200);
     for member in members {
@@ -157,7 +159,7 @@ async fn stop(members: Vec<Member>) {
     }
 }
 
-async fn three(mode: &str, secret: Option<&str>) -> Vec<Member> {
+async fn start_three(mode: &str, secret: Option<&str>) -> Vec<Member> {
     let (one, two, three) =
         tokio::join!(Member::start(mode, secret), Member::start(mode, secret), Member::start(mode, secret));
     vec![one, two, three]
@@ -165,9 +167,9 @@ async fn three(mode: &str, secret: Option<&str>) -> Vec<Member> {
 
 #[tokio::test]
 async fn three_nodes_replicate_over_links_alone() {
-    let members = three("required", Some(SECRET)).await;
+    let members = start_three("required", Some(SECRET)).await;
     introduce(&members).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     const OVER_HTTP: &str = "symbolon_requests_total{route=\"sync\",status=\"200\"}";
     let frames = async || {
         let mut sum = 0.0;
@@ -184,7 +186,7 @@ async fn three_nodes_replicate_over_links_alone() {
     })
     .await;
     for name in ["one", "two", "three"] {
-        spread(&members, name).await;
+        replicate_scope(&members, name).await;
     }
     assert_eq!(frames().await, before, "no frame went over HTTP");
     stop(members).await;
@@ -203,10 +205,10 @@ async fn another_secret_is_refused_and_both_sides_say_why() {
     until("both count it", async || caller.metric(CALLING).await > 0.0 && called.metric(CALLED).await > 0.0).await;
     assert_eq!((caller.links(), called.links()), (0, 0));
     // Gossip uses HTTP meanwhile, and the right secret opens the link.
-    spread(&members, "meanwhile").await;
+    replicate_scope(&members, "meanwhile").await;
     members[1].reload(&[("SYMBOLON_LINK__SECRET", SECRET)]).await;
     members[0].reload(&[("SYMBOLON_LINK__SECRET", SECRET)]).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     stop(members).await;
 }
 
@@ -215,7 +217,7 @@ async fn a_stolen_identity_alone_opens_no_link() {
     let (one, other) = tokio::join!(Member::start("required", Some(SECRET)), Member::start("required", Some(SECRET)));
     let mut members = vec![one, other];
     introduce(&members).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     members.sort_by_key(Member::id);
     let (victim, target) = (&members[0], &members[1]);
     // An attacker has a member's identity file, but no link secret or a wrong one.
@@ -239,7 +241,7 @@ async fn a_stolen_identity_alone_opens_no_link() {
         assert_eq!(stream.read(&mut answer).await.unwrap_or(0), 0, "and says no more");
     }
     assert_eq!(target.links(), 1, "the member's own link goes on");
-    // A stranger gets no further than TLS.
+    // An unknown node does not get past the TLS handshake.
     let stranger = IdentityKeys::generate(&crypto::production());
     let refused = async {
         let mut stream = call(&stranger, target).await?;
@@ -255,8 +257,8 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
     let member = Member::start("required", Some(SECRET)).await;
     let secrets =
         |text: &str| Secrets::new(Mode::Required, Secret::new(text.as_bytes()).ok(), None).expect("a secret");
-    let sync = Place { to: member.id().0, path: "/api/gossip/sync" };
-    let proof = |text: &str, place, body: &[u8]| secrets(text).asks(place, body).map(|asked| *asked.header());
+    let sync = RequestTarget { to: member.id().0, path: "/api/gossip/sync" };
+    let proof = |text: &str, place, body: &[u8]| secrets(text).sign_request(place, body).map(|asked| *asked.header());
     let send = async |proof: Option<[u8; HEADER_BYTES]>, body: &'static str| {
         // The frame header is ignored on routes that take the frame from the body.
         let mut request = Request::post("/api/gossip/sync").header("content-type", FRAME_TYPE);
@@ -271,7 +273,7 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
     send(good, "junk").await.error(400, "malformed");
     send(good, "other junk").await.error(400, "invalid");
     send(proof(OTHER, sync, b"junk"), "junk").await.error(403, "not_admitted");
-    for elsewhere in [Place { to: [1; 16], ..sync }, Place { path: "/api/gossip/join", ..sync }] {
+    for elsewhere in [RequestTarget { to: [1; 16], ..sync }, RequestTarget { path: "/api/gossip/join", ..sync }] {
         send(proof(SECRET, elsewhere, b"junk"), "junk").await.error(403, "not_admitted");
     }
     member.world.get("/api/gossip/wrapping-key").await.error(403, "not_admitted");
@@ -280,14 +282,17 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
         let head = format!("POST /api/gossip/{path} HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\n");
         stream.write_all(head.as_bytes()).await.expect("it reads");
         let mut answer = [0; 12];
-        tokio::time::timeout(PATIENCE, stream.read_exact(&mut answer)).await.expect("in time").expect("an answer");
+        tokio::time::timeout(TEST_TIMEOUT, stream.read_exact(&mut answer))
+            .await
+            .expect("in time")
+            .expect("an answer");
         assert_eq!(String::from_utf8_lossy(&answer), "HTTP/1.1 403", "{path}");
     }
     member.world.stop().await;
 }
 
 #[tokio::test]
-async fn a_stolen_identity_alone_is_no_operator() {
+async fn stolen_identity_alone_does_not_authenticate_an_operator() {
     let member = Member::start("required", Some(SECRET)).await;
     let keys =
         identity::load(&member.world.settings.identity_file, None, &crypto::production()).expect("init made it");
@@ -300,7 +305,7 @@ async fn a_stolen_identity_alone_is_no_operator() {
         if let Some(secret) = secret {
             let secret = Secret::new(secret.as_bytes()).ok();
             let secrets = Secrets::new(Mode::Required, secret, None).expect("a secret");
-            let proof = secrets.asks(Place { to: member.id().0, path }, body).expect("it has one");
+            let proof = secrets.sign_request(RequestTarget { to: member.id().0, path }, body).expect("it has one");
             request = request.header(SECRET_HEADER, URL_SAFE_NO_PAD.encode(proof.header()));
         }
         member.world.send(request.body(Full::default()).expect("a request")).await
@@ -313,14 +318,14 @@ async fn a_stolen_identity_alone_is_no_operator() {
 }
 
 /// A question to the node with this id.
-fn question(peer: NodeId, origin: &str) -> Outgoing {
+fn question(peer: NodeId, origin: &str) -> PeerRequest {
     let (path, payload) = ("/api/gossip/sync", Payload::Body(b"question".to_vec()));
-    let (node, timeout) = (String::new(), PATIENCE);
-    Outgoing { peer, origin: origin.into(), path, payload, node, proof: None, timeout, max_reply_bytes: 100 }
+    let (node, timeout) = (String::new(), TEST_TIMEOUT);
+    PeerRequest { peer, origin: origin.into(), path, payload, node, proof: None, timeout, max_reply_bytes: 100 }
 }
 
 #[tokio::test]
-async fn over_http_an_answer_without_the_secret_is_not_taken() {
+async fn http_response_without_the_link_secret_is_rejected() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let origin = format!("http://{}", listener.local_addr().expect("it listens"));
     // An attacker answers in the place of a member.
@@ -383,27 +388,27 @@ async fn links_end_with_the_membership() {
     let (one, other) = tokio::join!(Member::start("off", None), Member::start("off", None));
     let mut members = vec![one, other];
     introduce(&members).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     let own = members[0].id().to_string();
     members[0].reload(&[("SYMBOLON_GOSSIP__ALLOWED_NODES", &own)]).await;
     until("both links are gone", async || members.iter().all(|member| member.links() == 0)).await;
     members[0].reload(&[("SYMBOLON_GOSSIP__ALLOWED_NODES", "")]).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     let links: Vec<_> = members.iter().filter_map(|member| member.world.node.links.clone()).collect();
     stop(members).await;
     until("nobody finds a link of a node that stopped", async || links.iter().all(|links| links.peers().is_empty()))
         .await;
 }
 
-/// The number of strangers that connect to each port of each node.
-const STRANGERS: u16 = 1_000;
-/// The limit on open files must cover both ends of every stranger's connection.
+/// The number of unauthenticated connections to each port of each node.
+const FLOOD_CONNECTIONS: u16 = 1_000;
+/// The limit on open files must cover both ends of every connection.
 const OPEN_FILES: u64 = 16_000;
-/// A stranger's connection costs a node less memory than this, whatever comes over it.
-const BYTES_EACH: usize = 64 << 10;
+/// An unauthenticated connection uses less memory than this, whatever it sends.
+const MAX_CONNECTION_BYTES: usize = 64 << 10;
 
 /// Opens a connection from this address, and sends these bytes.
-async fn disturb(from: Ipv4Addr, to: SocketAddr, says: &[u8]) -> TcpStream {
+async fn connect_and_send(from: Ipv4Addr, to: SocketAddr, says: &[u8]) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(SocketAddr::new(from.into(), 0)).expect("a loopback address");
     let mut stream = socket.connect(to).await.expect("it listens");
@@ -414,11 +419,11 @@ async fn disturb(from: Ipv4Addr, to: SocketAddr, says: &[u8]) -> TcpStream {
 /// Opens silent and garbage connections to both ports of each node, from many addresses including the members' own.
 async fn noise(members: &[&Member]) -> Vec<TcpStream> {
     let mut noise = Vec::new();
-    for at in 0..STRANGERS {
+    for at in 0..FLOOD_CONNECTIONS {
         let from = Ipv4Addr::new(127, 0, (at / 250) as u8, 1 + (at % 250) as u8);
         let says: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\n", &[22, 3, 1, 2, 0, 1]][usize::from(at % 3)];
         for port in members.iter().flat_map(|member| [member.port(), member.world.node.address]) {
-            noise.push(disturb(from, port, says).await);
+            noise.push(connect_and_send(from, port, says).await);
         }
     }
     noise
@@ -432,18 +437,18 @@ fn resident_bytes() -> usize {
 }
 
 #[tokio::test]
-async fn members_are_served_among_garbage_and_silence() {
+async fn members_are_served_despite_garbage_and_idle_connections() {
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum.or(Some(OPEN_FILES)), ..files })
         .expect("its own limit");
-    let mut members = three("required", Some(SECRET)).await;
+    let mut members = start_three("required", Some(SECRET)).await;
     let late = members.pop().expect("there are three");
     introduce(&members).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     let (before, begun) = (resident_bytes(), Instant::now());
     let noise = noise(&[&members[0], &members[1], &late]).await;
     let (grown, came) = (resident_bytes().saturating_sub(before), begun.elapsed());
-    assert!(grown < noise.len() * BYTES_EACH, "{grown} bytes for {} strangers", noise.len());
+    assert!(grown < noise.len() * MAX_CONNECTION_BYTES, "{grown} bytes for {} strangers", noise.len());
     let (id, secret) = members[0].world.client("client_secret_post").await;
     let client = format!("client_id={id}&client_secret={secret}");
     let issued = async || {
@@ -469,7 +474,7 @@ async fn members_are_served_among_garbage_and_silence() {
     until("the new member knows all", async || is_active(&members[2], &other).await).await;
     let joined = begun.elapsed();
     assert!(joined < Duration::from_secs(2), "{joined:?}");
-    linked(&members).await;
+    wait_for_links(&members).await;
     println!(
         "{} strangers came in {came:?} and took {} KiB; a revocation took {revoked:?}, joining {joined:?}, and links {:?}",
         noise.len(),
@@ -482,9 +487,9 @@ async fn members_are_served_among_garbage_and_silence() {
 
 #[tokio::test]
 async fn the_secret_is_turned_on_and_changed_while_the_cluster_runs() {
-    let mut members = three("off", None).await;
+    let mut members = start_three("off", None).await;
     introduce(&members).await;
-    linked(&members).await;
+    wait_for_links(&members).await;
     let rolls: [&[(&str, &str)]; 5] = [
         &[("SYMBOLON_LINK__MODE", "permissive"), ("SYMBOLON_LINK__SECRET", SECRET)],
         &[("SYMBOLON_LINK__MODE", "required")],
@@ -504,10 +509,10 @@ async fn the_secret_is_turned_on_and_changed_while_the_cluster_runs() {
                 members[node].environment.retain(|(name, _)| *name != "SYMBOLON_LINK__PREVIOUS_SECRET");
             }
             members[node].reload(changes).await;
-            spread(&members, &format!("step{step}at{node}")).await;
+            replicate_scope(&members, &format!("step{step}at{node}")).await;
         }
     }
-    linked(&members).await;
+    wait_for_links(&members).await;
     for (member, before) in members.iter().zip(before) {
         for (reason, side) in
             ["auth_required", "mac_mismatch"].iter().flat_map(|why| [(why, "calling"), (why, "called")])
@@ -525,10 +530,10 @@ fn a_full_table_drops_its_oldest_and_members_have_slots_of_their_own() {
     let address = |n: usize| IpAddr::from([10, 0, (n / 250) as u8, (n % 250) as u8]);
     let (mut slots, end) = (Slots::default(), Arc::new(()));
     let ended = |slots: usize| slots - (Arc::strong_count(&end) - 1);
-    for _ in 0..MAX_FOR_ONE_ADDRESS + 5 {
+    for _ in 0..MAX_PER_ADDRESS + 5 {
         slots.take(address(0), false, end.clone());
     }
-    assert_eq!((slots.len(), ended(MAX_FOR_ONE_ADDRESS + 5)), (MAX_FOR_ONE_ADDRESS, 5));
+    assert_eq!((slots.len(), ended(MAX_PER_ADDRESS + 5)), (MAX_PER_ADDRESS, 5));
     let member = slots.take(address(999), true, end.clone());
     for n in 1..2 * MAX_HANDSHAKES {
         slots.take(address(n), false, end.clone());
@@ -557,7 +562,7 @@ fn a_member_keeps_its_slot_where_it_was_seen() {
 async fn busy_link_declines_a_further_request_so_that_it_goes_over_http() {
     let (link, _outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
     let request = question(link.peer, "");
-    let mut waiting: Vec<_> = (0..MAX_AT_ONCE).map(|_| Box::pin(link.exchange(&request))).collect();
+    let mut waiting: Vec<_> = (0..MAX_IN_FLIGHT).map(|_| Box::pin(link.exchange(&request))).collect();
     for exchange in &mut waiting {
         assert!(tokio::time::timeout(Duration::ZERO, exchange).await.is_err(), "the request waits for its answer");
     }
@@ -565,11 +570,13 @@ async fn busy_link_declines_a_further_request_so_that_it_goes_over_http() {
 }
 
 #[tokio::test]
-async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
-    let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__ROUND_TIMEOUT_MS", "4000")])
-            .await;
-    let shared = Shared::new(world.node.handle.view().clone(), Facts::new(&Meters::default()));
+async fn frame_concurrency_and_size_are_limited_per_peer() {
+    let world = TestNode::start_in(
+        directory(),
+        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__ROUND_TIMEOUT_MS", "4000")],
+    )
+    .await;
+    let shared = SharedState::new(world.node.handle.view().clone(), FactLogger::new(&Metrics::default()));
     let (handle, mut inputs) = Handle::new(Arc::new(shared));
     let (mut peer, stream) = tokio::io::duplex(1 << 20);
     let (link, outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
@@ -578,17 +585,17 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
         async move { link.run(stream, outbox, &handle).await }
     });
     let begun = Instant::now();
-    for number in 0..=MAX_AT_ONCE as u8 {
+    for number in 0..=MAX_IN_FLIGHT as u8 {
         peer.write_all(&[1, 0, 0, 0, number, 0, 0, 0, 1, number]).await.expect("it reads");
     }
     let mut waiting = Vec::new();
-    for _ in 0..MAX_AT_ONCE {
+    for _ in 0..MAX_IN_FLIGHT {
         waiting.push(inputs.recv().await.expect("a frame"));
     }
     let refusal = |number: u8| [&[3, 0, 0, 0, number, 0, 0, 0, 4], &b"busy"[..]].concat();
     let mut read = [0; HEAD_BYTES + 4];
     peer.read_exact(&mut read).await.expect("an answer");
-    assert_eq!(read[..], refusal(MAX_AT_ONCE as u8), "there is no room for the last one");
+    assert_eq!(read[..], refusal(MAX_IN_FLIGHT as u8), "there is no room for the last one");
     // Meanwhile this end of the link sends a request, and gets its answer.
     let asking = tokio::spawn({
         let link = link.clone();
@@ -610,14 +617,14 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
 
     let length = (MAX_FRAME_BYTES as u32 + 1).to_be_bytes();
     peer.write_all(&[&[1, 0, 0, 0, 9], &length[..]].concat()).await.expect("it reads");
-    let outcome = tokio::time::timeout(PATIENCE, carried).await.expect("in time").expect("no panic");
+    let outcome = tokio::time::timeout(TEST_TIMEOUT, carried).await.expect("in time").expect("no panic");
     assert!(outcome.expect_err("the link ends").to_string().contains("exceeds the size limit"));
     world.stop().await;
 }
 
 #[tokio::test]
-async fn nobody_waits_for_an_answer_from_a_link_whose_task_is_gone() {
-    let world = World::plain().await;
+async fn requests_do_not_hang_after_the_link_task_ends() {
+    let world = TestNode::plain().await;
     let (mut peer, stream) = tokio::io::duplex(1 << 10);
     let (link, outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
     let carried = tokio::spawn({
@@ -627,13 +634,13 @@ async fn nobody_waits_for_an_answer_from_a_link_whose_task_is_gone() {
     let asking = tokio::spawn(async move { link.exchange(&question(link.peer, "")).await });
     peer.read_exact(&mut [0; HEAD_BYTES + 8]).await.expect("a question");
     carried.abort();
-    let outcome = tokio::time::timeout(PATIENCE / 2, asking).await.expect("at once").expect("no panic");
+    let outcome = tokio::time::timeout(TEST_TIMEOUT / 2, asking).await.expect("at once").expect("no panic");
     assert_eq!(outcome, None, "HTTP takes it");
     world.stop().await;
 }
 
 #[test]
-fn secrets_come_from_files_that_nobody_else_reads() {
+fn secret_files_must_be_private() {
     let dir: TempDir = directory();
     let (config, file) = (at(dir.path(), "node/symbolon.toml"), dir.path().join("node/link.secret"));
     let made = symbolon(&["cluster", "secret"]);

@@ -6,15 +6,15 @@ use std::sync::atomic::Ordering;
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{Answer, Gate, World, at, directory, free_address, symbolon};
-use crate::factors::turn_on;
+use crate::common::{TestNode, TestResponse, WriteGate, at, directory, free_address, symbolon};
+use crate::factors::enroll_totp;
 use crate::shared_browser::{NEW_PASSWORD, create_passkey, invite, link, open};
 use crate::software_key::SoftwareKey;
 
-const BACK: &str = "https://notes.example/back";
+const REDIRECT_URI: &str = "https://notes.example/back";
 const START: &str = "https://notes.example/start";
 
 /// The query of an authorization request.
@@ -23,7 +23,7 @@ pub fn request(client: &str) -> String {
     let (kind, method) = (("response_type", "code"), ("code_challenge_method", "S256"));
     let query = [
         ("client_id", client),
-        ("redirect_uri", BACK),
+        ("redirect_uri", REDIRECT_URI),
         kind,
         ("scope", "openid"),
         ("code_challenge", &challenge),
@@ -33,7 +33,7 @@ pub fn request(client: &str) -> String {
 }
 
 /// A node with a mail server and the app `notes`. Alice is signed in through the API, and bob is on the help desk.
-pub async fn world(clock: Arc<Ahead>) -> (World, Smtp) {
+pub async fn world(clock: Arc<OffsetClock>) -> (TestNode, Smtp) {
     let dir = directory();
     let server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
@@ -51,16 +51,17 @@ pub async fn world(clock: Arc<Ahead>) -> (World, Smtp) {
         .replace("[http]\n", &format!("[http]\nplain = true\naddress = \"http://{listen}\"\n"))
         .replace("[cluster]\n", &format!("[cluster]\nissuer = \"{ISSUER}\"\n"));
     std::fs::write(config, text).expect("our directory");
-    let world = World::begin_on(dir, &options, Gate::default(), |ports| ports.clock = clock).await;
+    let world = TestNode::spawn_with(dir, &options, WriteGate::default(), |ports| ports.clock = clock).await;
     world.ready().await;
     world.login("alice", "alice123").await.expect(200);
-    let app = json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": [BACK], "client_uri": START });
+    let app =
+        json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": [REDIRECT_URI], "client_uri": START });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     (world, server)
 }
 
 /// Runs a command that must succeed at the node of [`world`], and returns its output.
-pub async fn command(world: &World, arguments: &[&str]) -> String {
+pub async fn command(world: &TestNode, arguments: &[&str]) -> String {
     let config = at(world.dir.path(), "node/symbolon.toml");
     let arguments: Vec<String> = ["--config", &config].iter().chain(arguments).map(|one| (*one).to_owned()).collect();
     let run = move || symbolon(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
@@ -70,7 +71,7 @@ pub async fn command(world: &World, arguments: &[&str]) -> String {
 }
 
 /// Adds a user with a verified address and no password.
-async fn add(world: &World, user: &str) {
+async fn add(world: &TestNode, user: &str) {
     let body = json!({ "username": user, "email": format!("{user}@example.org"), "email_verified": true });
     world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
 }
@@ -88,7 +89,7 @@ async fn ask_for_link(browser: &mut Browser<'_>, server: &mut Smtp, user: &str, 
 }
 
 /// Follows redirects and pages that continue by themselves, as long as they stay on this server.
-async fn follow(browser: &mut Browser<'_>, mut answer: Answer) -> Answer {
+async fn follow(browser: &mut Browser<'_>, mut answer: TestResponse) -> TestResponse {
     loop {
         let page = html(&answer).replace("&#38;", "&");
         let refresh = page.split_once("content=\"0;url=").and_then(|(_, rest)| rest.split('"').next());
@@ -100,17 +101,17 @@ async fn follow(browser: &mut Browser<'_>, mut answer: Answer) -> Answer {
 }
 
 /// Sets a password with a link, and returns the response at which the browser stops or leaves.
-async fn set_password(browser: &mut Browser<'_>, link: &str) -> Answer {
+async fn set_password(browser: &mut Browser<'_>, link: &str) -> TestResponse {
     let id = open(browser, link).await;
     let saved = browser.post("/ui/link", &[("link", &id), ("new", NEW_PASSWORD)]).await;
     follow(browser, saved).await
 }
 
-fn has_code(answer: &Answer) -> bool {
-    answer.header("location").starts_with(&format!("{BACK}?code="))
+fn has_code(answer: &TestResponse) -> bool {
+    answer.header("location").starts_with(&format!("{REDIRECT_URI}?code="))
 }
 
-fn offers_app(answer: &Answer) -> bool {
+fn offers_app(answer: &TestResponse) -> bool {
     html(answer).contains(&format!("href=\"{START}\""))
 }
 
@@ -219,7 +220,7 @@ async fn reset_with_a_second_factor_reviews_the_sign_in_methods_and_then_continu
     let (world, _) = world(Arc::default()).await;
     let mut own = Browser::new(&world);
     own.password("bob").await.expect(200);
-    let (_, codes) = turn_on(&mut own).await;
+    let (_, codes) = enroll_totp(&mut own).await;
     let mut browser = Browser::new(&world);
     browser.get(&format!("/authorize?{}", request("notes"))).await.expect(303);
     browser.get(&link(&world, "bob", "reset").await).await.expect(303);
@@ -235,7 +236,7 @@ async fn reset_with_a_second_factor_reviews_the_sign_in_methods_and_then_continu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn link_offers_the_start_url_if_the_request_cannot_be_continued() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let (world, mut server) = world(clock.clone()).await;
     for user in ["ann", "ben", "cleo", "dora", "eva"] {
         add(&world, user).await;

@@ -1,4 +1,5 @@
-//! Files beside the identity that were lost, or that belong to another node: what is missing never means that everybody is trusted.
+//! Trust files next to the identity that are lost or belong to another node. A missing file never causes a node to
+//! trust all peers.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -15,20 +16,20 @@ use symbolon_server::storage::store::write_peers;
 use tempfile::TempDir;
 
 use crate::common::trio::eventually;
-use crate::common::{Gate, Process, World, at, directory, settings, symbolon};
+use crate::common::{Process, TestNode, WriteGate, at, directory, settings, symbolon};
 
 const PLAIN: [(&str, &str); 1] = [("SYMBOLON_HTTP__PLAIN", "true")];
 
 /// A node that ran, and one of its files.
 async fn after_a_run(file: &str) -> (TempDir, PathBuf) {
-    let dir = World::plain().await.stop().await;
+    let dir = TestNode::plain().await.stop().await;
     let path = dir.path().join("node").join(file);
     assert!(path.exists(), "{file} is there");
     (dir, path)
 }
 
 /// Why a node does not start.
-async fn refused(dir: &Path) -> String {
+async fn startup_error(dir: &Path) -> String {
     let settings = settings(dir, &PLAIN);
     let started = Node::start(&settings, production(&settings).expect("ports")).await;
     started.err().expect("it does not start").to_string()
@@ -52,25 +53,25 @@ async fn the_cluster_key_comes_from_the_nodes_own_disk() {
 }
 
 #[tokio::test]
-async fn the_copy_of_the_peers_is_written_again() {
+async fn missing_peers_file_is_rewritten() {
     let (dir, path) = after_a_run("identity.peers").await;
     let before = std::fs::read(&path).expect("it is there");
     std::fs::remove_file(&path).expect("it is there");
-    let world = World::begin(dir, &PLAIN, Gate::default()).await;
+    let world = TestNode::spawn(dir, &PLAIN, WriteGate::default()).await;
     assert_eq!(std::fs::read(&path).expect("it was written again"), before);
     world.stop().await;
 }
 
 #[tokio::test]
-async fn a_file_of_another_node_is_not_believed() {
+async fn file_of_another_node_is_not_trusted() {
     let (dir, path) = after_a_run("identity.cluster").await;
     let made = symbolon(&["init", &at(dir.path(), "other"), "--listen", "127.0.0.1:0"]);
     assert!(made.status.success(), "{made:?}");
     std::fs::copy(dir.path().join("other/identity.cluster"), &path).expect("it is ours");
-    let said = refused(dir.path()).await;
+    let said = startup_error(dir.path()).await;
     assert!(said.contains("identity.cluster: the file does not match the membership statements"), "{said}");
     std::fs::remove_file(&path).expect("it is there");
-    World::begin(dir, &PLAIN, Gate::default()).await.stop().await;
+    TestNode::spawn(dir, &PLAIN, WriteGate::default()).await.stop().await;
 }
 
 /// Sets a node up as if it had joined a cluster, and returns the member that invited it.
@@ -88,11 +89,11 @@ fn as_if_joined(settings: &Settings) -> PinnedPeer {
 }
 
 #[tokio::test]
-async fn a_member_that_knows_nobody_does_not_serve() {
+async fn member_without_known_peers_does_not_serve() {
     let dir = directory();
     let settings = settings(dir.path(), &PLAIN);
     as_if_joined(&settings);
-    let said = refused(dir.path()).await;
+    let said = startup_error(dir.path()).await;
     assert!(
         said.contains("identity.peers: this file and the database are both missing") && said.contains("--join"),
         "{said}"
@@ -102,7 +103,7 @@ async fn a_member_that_knows_nobody_does_not_serve() {
 
 /// A systemd unit keeps passing the old invitation, and one day the database is lost.
 #[test]
-fn an_invitation_that_is_over_does_not_keep_a_member_from_its_peers() {
+fn expired_invitation_does_not_prevent_recovery_from_peers() {
     let dir = directory();
     let settings = settings(dir.path(), &PLAIN);
     let peer = as_if_joined(&settings);

@@ -1,4 +1,4 @@
-//! Mail to people: it goes over TLS or stays on this machine, is tried again, and repeats what people typed as text.
+//! Outgoing mail requires TLS except on loopback, is retried, and escapes user input.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -10,15 +10,15 @@ use serde_json::json;
 use symbolon_core::time::Wall;
 use symbolon_server::config::parse;
 use symbolon_server::mail::message::Message;
-use symbolon_server::mail::{self, MAX_WAITING, Mailer, SmtpRelay};
-use symbolon_server::runtime::ports::Unsent;
-use symbolon_server::telemetry::Meters;
+use symbolon_server::mail::{self, MAX_QUEUED, Mailer, SmtpRelay};
+use symbolon_server::runtime::ports::DeliveryError;
+use symbolon_server::telemetry::Metrics;
 
-use crate::common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};
-use crate::common::solo::Solo;
-use crate::common::{self, World, at, directory, settings, symbolon};
+use crate::common::smtp::{ACCOUNT, PLAIN, ReceivedMail, Smtp, SmtpBehavior, Tls};
+use crate::common::solo::SingleNode;
+use crate::common::{self, TestNode, at, directory, settings, symbolon};
 
-const WITH_PASSWORD: Manners = Manners { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
+const WITH_PASSWORD: SmtpBehavior = SmtpBehavior { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
 
 pub fn message(to: &str) -> Message {
     let [place, subject, text, html] = ["Example", "A word", "Hello", "<p>Hello</p>"].map(str::to_owned);
@@ -35,24 +35,24 @@ pub fn message(to: &str) -> Message {
 }
 
 /// A mailer that sends through this server, whose certificate it may or may not trust.
-pub fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Meters>) {
-    let (url, meters) = (server.url(), Arc::new(Meters::default()));
+pub fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Metrics>) {
+    let (url, meters) = (server.url(), Arc::new(Metrics::default()));
     let environment = [&[("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)], more].concat();
     let server = SmtpRelay::of(&settings(node, &environment)).expect("its files can be used");
     (Mailer::new(Arc::new(mail::Smtp::new(server)), meters.clone()), meters)
 }
 
 #[tokio::test]
-async fn mails_go_over_tls_or_stay_on_this_machine() {
+async fn mail_requires_tls_except_on_loopback() {
     let dir = directory();
     let (tls, ca) = (dir.path().join("node/tls"), at(dir.path(), "node/tls/ca.pem"));
     let known = [("SYMBOLON_MAIL__CA", &*ca)];
     for (how, more) in [(Tls::FromTheStart, &known[..]), (Tls::OnRequest, &known[..]), (Tls::Never, &[])] {
-        let mut server = Smtp::start(&tls, Manners { tls: how, ..PLAIN }).await;
+        let mut server = Smtp::start(&tls, SmtpBehavior { tls: how, ..PLAIN }).await;
         let (mailer, _) = mailer(dir.path(), &server, more);
         let answer = mailer.try_once(message("eva@example.org")).await.expect("it is taken");
         assert_eq!(answer, "250 2.0.0 Ok: queued as 4F2A");
-        let Arrived { from, to, over_tls, text } = server.next().await;
+        let ReceivedMail { from, to, over_tls, text } = server.next().await;
         assert_eq!((&*from, &*to), ("FROM:<login@example.org>", "TO:<eva@example.org>"));
         assert_eq!(over_tls, how != Tls::Never);
         assert!(text.contains("\r\nAuto-Submitted: auto-generated\r\n"), "{text}");
@@ -60,13 +60,13 @@ async fn mails_go_over_tls_or_stay_on_this_machine() {
     // Configuring a CA requires TLS, even on loopback.
     let mut server = Smtp::start(&tls, PLAIN).await;
     let (mailer, _) = mailer(dir.path(), &server, &known);
-    let Unsent { problem, is_final } = mailer.try_once(message("eva@example.org")).await.expect_err("no TLS");
+    let DeliveryError { problem, is_final } = mailer.try_once(message("eva@example.org")).await.expect_err("no TLS");
     assert!(is_final && problem.contains("does not offer STARTTLS"), "{problem}");
     assert!(server.is_empty());
 }
 
 #[tokio::test]
-async fn a_certificate_that_nobody_vouches_for_stops_everything() {
+async fn untrusted_certificate_prevents_delivery() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), WITH_PASSWORD).await;
     let (mailer, _) = mailer(dir.path(), &server, &[]);
@@ -76,7 +76,7 @@ async fn a_certificate_that_nobody_vouches_for_stops_everything() {
 }
 
 #[tokio::test]
-async fn a_refused_password_is_told_in_the_words_of_the_server() {
+async fn rejected_password_is_reported_with_the_server_response() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), WITH_PASSWORD).await;
     let ca = at(dir.path(), "node/tls/ca.pem");
@@ -88,7 +88,8 @@ async fn a_refused_password_is_told_in_the_words_of_the_server() {
     right.try_once(message("eva@example.org")).await.expect("a line end is no part of a password");
     server.next().await;
     let (wrong, _) = mailer(dir.path(), &server, &as_user("hunter2"));
-    let Unsent { problem, is_final } = wrong.try_once(message("eva@example.org")).await.expect_err("another one");
+    let DeliveryError { problem, is_final } =
+        wrong.try_once(message("eva@example.org")).await.expect_err("another one");
     assert!(
         problem.contains("rejected the credentials of mail.user: 535 5.7.8 Bad user name or password"),
         "{problem}"
@@ -97,11 +98,11 @@ async fn a_refused_password_is_told_in_the_words_of_the_server() {
 }
 
 #[tokio::test]
-async fn a_mail_that_is_put_off_goes_out_at_a_later_try() {
+async fn deferred_mail_is_retried() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { puts_off: 2, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { puts_off: 2, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
-    let mailer = mailer.pausing(&[Duration::from_millis(1); 2]);
+    let mailer = mailer.with_retry_delays(&[Duration::from_millis(1); 2]);
     mailer.post(message("eva@example.org"));
     assert_eq!(server.next().await.to, "TO:<eva@example.org>");
     let sent = async {
@@ -109,19 +110,19 @@ async fn a_mail_that_is_put_off_goes_out_at_a_later_try() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(common::PATIENCE, sent).await.expect("it is counted");
+    tokio::time::timeout(common::TEST_TIMEOUT, sent).await.expect("it is counted");
 }
 
 /// The clock is paused and skips idle time, so the test does not really wait for the server.
 #[tokio::test(start_paused = true)]
-async fn a_server_that_hangs_holds_a_bounded_number_of_mails() {
+async fn queue_stays_bounded_while_the_server_hangs() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { is_silent: true, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { is_silent: true, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let unsent = mailer.try_once(message("eva@example.org")).await.expect_err("it says nothing");
     assert!(!unsent.is_final, "{unsent}");
-    let taken = (0..=MAX_WAITING).filter(|_| mailer.post(message("eva@example.org"))).count();
-    assert_eq!(taken, MAX_WAITING);
+    let taken = (0..=MAX_QUEUED).filter(|_| mailer.post(message("eva@example.org"))).count();
+    assert_eq!(taken, MAX_QUEUED);
     assert!(meters.counted().contains("symbolon_mails_total{outcome=\"dropped\"} 1"), "{}", meters.counted());
     assert!(server.is_empty());
 }
@@ -129,9 +130,9 @@ async fn a_server_that_hangs_holds_a_bounded_number_of_mails() {
 #[tokio::test(start_paused = true)]
 async fn deferred_notifications_wait_and_leave_room_for_other_mail() {
     let dir = directory();
-    let server = Smtp::start(&dir.path().join("node/tls"), Manners { is_silent: true, ..PLAIN }).await;
+    let server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { is_silent: true, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
-    let mailer = mailer.pausing(&[Duration::from_secs(86_400)]);
+    let mailer = mailer.with_retry_delays(&[Duration::from_secs(86_400)]);
     for _ in 0..mail::MAX_NOTIFICATIONS {
         mailer.notify(message("eva@example.org")).await;
     }
@@ -143,7 +144,7 @@ async fn deferred_notifications_wait_and_leave_room_for_other_mail() {
 }
 
 #[tokio::test]
-async fn no_text_of_others_becomes_a_header() {
+async fn user_input_cannot_inject_headers() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let (mailer, _) = mailer(dir.path(), &server, &[]);
@@ -165,7 +166,7 @@ async fn no_text_of_others_becomes_a_header() {
 }
 
 #[test]
-fn the_mail_server_is_written_as_people_write_it() {
+fn mail_server_option_accepts_common_spellings() {
     let read = |server: &str, more: &str| {
         let text = format!("[mail]\nserver = {server:?}\n{more}\n");
         let settings = parse(Path::new("s.toml"), &text, []);
@@ -210,12 +211,12 @@ fn the_check_of_the_configuration_reads_the_password_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operators_try_the_mail_server_by_a_command() {
+async fn command_tests_the_mail_server() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let lines = format!("[mail]\nserver = {:?}\nfrom = {:?}\n[pages]\nname = \"Example\"", server.url(), ACCOUNT.0);
-    let solo = Solo::start(&lines);
-    let told = solo.runs(&["mail", "test", "eva@example.org"], "");
+    let solo = SingleNode::start(&lines);
+    let told = solo.run(&["mail", "test", "eva@example.org"], "");
     let told = String::from_utf8_lossy(&told.stdout).into_owned();
     assert_eq!(told, "the mail server accepted a test email for eva@example.org: 250 2.0.0 Ok: queued as 4F2A\n");
     let arrived = server.next().await;
@@ -223,16 +224,16 @@ async fn operators_try_the_mail_server_by_a_command() {
     assert_eq!(arrived.header("From"), "\"Example\" <login@example.org>");
     assert!(arrived.parts()[0].starts_with("Hello,\n\nThis test confirms"), "{arrived:?}");
     assert!(
-        solo.refuses(&["mail", "test", "eva"])
+        solo.run_failing(&["mail", "test", "eva"])
             .contains("\"eva\" is not a valid email address; use an address such as eva@example.org")
     );
 }
 
 #[tokio::test]
-async fn a_running_node_takes_up_another_mail_server() {
+async fn reload_switches_the_mail_server() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
-    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     world.login("alice", "alice123").await.expect(200);
     let test = async || world.json("POST", "/api/admin/mail/test", Some(json!({ "to": "eva@example.org" }))).await;
     test().await.error(404, "no_mail_server");

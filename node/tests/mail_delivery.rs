@@ -11,10 +11,10 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, date_time_ymd};
 use serde_json::{Value, json};
 use symbolon_server::config::parse;
 use symbolon_server::mail::Mailer;
-use symbolon_server::telemetry::Meters;
+use symbolon_server::telemetry::Metrics;
 
-use crate::common::smtp::{ACCOUNT, AfterDot, Manners, PLAIN, Smtp, Tls};
-use crate::common::{PATIENCE, World, at, directory, symbolon};
+use crate::common::smtp::{ACCOUNT, AfterDot, PLAIN, Smtp, SmtpBehavior, Tls};
+use crate::common::{TEST_TIMEOUT, TestNode, at, directory, symbolon};
 use crate::mail::{mailer, message};
 
 /// Writes a self-signed certificate that is marked as a CA, as `openssl req -x509` does.
@@ -29,14 +29,14 @@ fn self_signed(dir: &Path, hosts: &[&str], last_year: i32) -> String {
     at(dir, "server.pem")
 }
 
-async fn counted(meters: &Meters, outcome: &str, count: usize) {
+async fn wait_for_count(meters: &Metrics, outcome: &str, count: usize) {
     let line = format!("symbolon_mails_total{{outcome=\"{outcome}\"}} {count}");
     let reached = async {
         while !meters.counted().contains(&line) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("{line}: {}", meters.counted()));
+    tokio::time::timeout(TEST_TIMEOUT, reached).await.unwrap_or_else(|_| panic!("{line}: {}", meters.counted()));
 }
 
 #[tokio::test]
@@ -53,7 +53,7 @@ async fn pinned_certificate_is_accepted_and_rejections_name_their_cause() {
     ];
     for (hosts, last_year, is_pinned, cause) in cases {
         let own = self_signed(&dir.path().join("own"), hosts, last_year);
-        let mut server = Smtp::start(&dir.path().join("own"), Manners { tls: Tls::FromTheStart, ..PLAIN }).await;
+        let mut server = Smtp::start(&dir.path().join("own"), SmtpBehavior { tls: Tls::FromTheStart, ..PLAIN }).await;
         let (mailer, _) =
             mailer(dir.path(), &server, &[("SYMBOLON_MAIL__CA", if is_pinned { &own } else { &other })]);
         match (mailer.try_once(message("eva@example.org")).await, cause) {
@@ -70,7 +70,7 @@ async fn pinned_certificate_is_accepted_and_rejections_name_their_cause() {
 #[tokio::test]
 async fn server_without_tls_is_explained_and_the_plain_option_warns() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let (ca, smtps) = (at(dir.path(), "node/tls/ca.pem"), format!("smtps://{}", server.address));
     let config = at(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
@@ -127,7 +127,7 @@ async fn domains_are_sent_as_punycode_and_only_local_parts_require_smtputf8() {
         ("max@a\u{ff1e}ü.example", true, None),
     ];
     for (to, offers_utf8, expected) in cases {
-        let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { offers_utf8, ..PLAIN }).await;
+        let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { offers_utf8, ..PLAIN }).await;
         let text = format!("[mail]\nserver = {:?}\nfrom = \"login@bücher.example\"\n", server.url());
         let relay = symbolon_server::mail::SmtpRelay::of(&parse(Path::new("s.toml"), &text, []).expect("valid"));
         let outcome = relay.expect("no files").expect("a server").send(Arc::new(message(to))).await;
@@ -152,7 +152,7 @@ async fn invitation_is_not_reported_as_mailed_if_it_cannot_be_sent() {
     let url = server.url();
     let options =
         [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)];
-    let world = World::of(dir, &options).await;
+    let world = TestNode::start_in(dir, &options).await;
     world.login("alice", "alice123").await.expect(200);
     for (user, email, is_mailed) in [("max", "max@müller.example", true), ("joerg", "jörg@example.org", false)] {
         world.json("POST", "/api/admin/users", Some(json!({ "username": user, "email": email }))).await.expect(201);
@@ -199,7 +199,7 @@ fn token(access_token: &str, expires_in: u64) -> (u16, Value) {
 #[tokio::test]
 async fn access_tokens_are_cached_and_replaced_when_they_expire_or_are_rejected() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let (url, forms) = token_endpoint(vec![token("brief", 30), token("first", 3600), token("second", 3600)]).await;
     let mailer = oauth_mailer(dir.path(), &server, &url, &[("SYMBOLON_MAIL__OAUTH_SCOPE", "https://mail/.default")]);
     for (valid, requests) in [("brief", 1), ("first", 2), ("first", 2), ("second", 3)] {
@@ -220,7 +220,7 @@ async fn access_tokens_are_cached_and_replaced_when_they_expire_or_are_rejected(
 #[tokio::test]
 async fn token_requests_use_the_proxy_unless_excepted() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let (url, _) = token_endpoint(vec![token("direct", 3600)]).await;
     // A proxy receives the same request with an absolute URL, so a second endpoint can act as one.
     let (proxy, _) = token_endpoint(vec![token("proxied", 3600)]).await;
@@ -235,7 +235,7 @@ async fn token_requests_use_the_proxy_unless_excepted() {
 #[tokio::test]
 async fn refresh_tokens_rotate_and_failures_reveal_no_secret() {
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let responses = vec![
         (200, json!({ "access_token": "unaccepted", "expires_in": "3600", "refresh_token": "rotated" })),
         (503, json!({})),
@@ -266,10 +266,10 @@ async fn message_is_sent_again_only_after_an_explicit_temporary_rejection() {
     for (after_dot, outcome, copies) in
         [(AfterDot::HangUp, "unconfirmed", 1), (AfterDot::AcceptAndHangUp, "sent", 1), (AfterDot::Defer, "failed", 3)]
     {
-        let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { after_dot, ..PLAIN }).await;
+        let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot, ..PLAIN }).await;
         let (mailer, meters) = mailer(dir.path(), &server, &[]);
-        mailer.pausing(&[Duration::from_millis(1); 2]).post(message("eva@example.org"));
-        counted(&meters, outcome, 1).await;
+        mailer.with_retry_delays(&[Duration::from_millis(1); 2]).post(message("eva@example.org"));
+        wait_for_count(&meters, outcome, 1).await;
         for _ in 0..copies {
             server.next().await;
         }
@@ -286,7 +286,8 @@ async fn slow_acceptance_is_awaited_and_does_not_block_other_messages() {
         tokio::time::resume();
     }
     let dir = directory();
-    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { after_dot: AfterDot::Wait, ..PLAIN }).await;
+    let mut server =
+        Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot: AfterDot::Wait, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     for _ in 0..5 {
         mailer.post(message("eva@example.org"));
@@ -298,6 +299,6 @@ async fn slow_acceptance_is_awaited_and_does_not_block_other_messages() {
     server.next().await;
     assert!(!meters.counted().contains("symbolon_mails_total{"), "{}", meters.counted());
     server.release(5);
-    counted(&meters, "sent", 5).await;
+    wait_for_count(&meters, "sent", 5).await;
     assert!(server.is_empty());
 }

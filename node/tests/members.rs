@@ -19,7 +19,7 @@ use symbolon_server::net::client::{Client, Trust};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
-use crate::common::{PATIENCE, Process, at, free_address, symbolon};
+use crate::common::{Process, TEST_TIMEOUT, at, free_address, symbolon};
 
 #[allow(clippy::disallowed_methods, reason = "real processes take real time")]
 fn now() -> Wall {
@@ -66,7 +66,7 @@ impl Cluster {
     fn serve(&mut self, name: &str, invitation: Option<&str>) {
         self.start(name, invitation);
         self.until(&format!("{name} is ready"), |cluster| {
-            let status = cluster.ask(name, &["status"]);
+            let status = cluster.run_json(name, &["status"]);
             let nodes = status.as_array().map_or(&[][..], Vec::as_slice);
             nodes.iter().any(|node| node["name"] == *name && node["state"] == "ready")
         });
@@ -83,7 +83,7 @@ impl Cluster {
     }
 
     /// What a command prints as JSON; `null` if it fails.
-    fn ask(&self, name: &str, command: &[&str]) -> Value {
+    fn run_json(&self, name: &str, command: &[&str]) -> Value {
         let config = self.config(name);
         let done = symbolon(&[&["--json", "--config", &config], command].concat());
         serde_json::from_slice(&done.stdout).unwrap_or_default()
@@ -101,7 +101,7 @@ impl Cluster {
     }
 
     /// Submits statements to a node as its operator, who can read its identity file.
-    fn tell(&self, name: &str, said: &[Statement]) {
+    fn submit_statements(&self, name: &str, said: &[Statement]) {
         let settings = config::read(Path::new(&self.config(name)), []).expect("init wrote it");
         let crypto = crypto::production();
         let keys = identity::load(&settings.identity_file, None, &crypto).expect("init made it");
@@ -132,12 +132,12 @@ impl Cluster {
     }
 
     fn invite(&self, name: &str) -> String {
-        let invited = self.ask(name, &["cluster", "invite"]);
+        let invited = self.run_json(name, &["cluster", "invite"]);
         invited["invitation"].as_str().expect("an invitation").to_owned()
     }
 
     fn members(&self, name: &str) -> Vec<String> {
-        let members = self.ask(name, &["cluster", "list"]);
+        let members = self.run_json(name, &["cluster", "list"]);
         let names = members.as_array().into_iter().flatten().filter_map(|member| member["name"].as_str());
         let mut names: Vec<String> = names.map(str::to_owned).collect();
         names.sort();
@@ -148,7 +148,7 @@ impl Cluster {
     fn until(&self, what: &str, holds: impl Fn(&Cluster) -> bool) {
         let begun = Instant::now();
         while !holds(self) {
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TEST_TIMEOUT {
                 let logs = std::fs::read_dir(self.dir.path()).expect("ours").flatten().map(|entry| entry.path());
                 let logs = logs.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
                 for log in logs {
@@ -162,7 +162,7 @@ impl Cluster {
 }
 
 #[test]
-fn nodes_come_with_a_string_and_go_with_a_command() {
+fn nodes_join_by_invitation_and_leave_by_command() {
     let mut cluster = Cluster::begin();
     let invitation = cluster.invite("n1");
     for name in ["n2", "n3"] {
@@ -171,7 +171,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     cluster.serve("n2", Some(&invitation));
     cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
 
-    // Used is used.
+    // An invitation is single-use.
     cluster.start("n3", Some(&invitation));
     let process = cluster.running.last_mut().expect("it was started");
     assert!(!process.0.wait().expect("it ends").success());
@@ -184,11 +184,12 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     for name in ["n1", "n2", "n3"] {
         cluster.until("all know all", |cluster| cluster.members(name) == ["n1", "n2", "n3"]);
     }
-    let added = cluster.ask("n3", &["scope", "set", "read", "description=x", "--wait", "all", "--timeout", "20"]);
+    let added =
+        cluster.run_json("n3", &["scope", "set", "read", "description=x", "--wait", "all", "--timeout", "20"]);
     assert_eq!(added["concern_met"], true, "{added}");
 
     // n3's membership depends on n2, so n1 vouches for n3 before n2 leaves.
-    assert_eq!(cluster.ask("n2", &["cluster", "leave"])["state"], "left");
+    assert_eq!(cluster.run_json("n2", &["cluster", "leave"])["state"], "left");
     for name in ["n1", "n3"] {
         cluster.until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
     }
@@ -196,7 +197,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     let again = symbolon(&["--config", &cluster.config("n2"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("already left"), "{again:?}");
 
-    // Everybody rests on n1.
+    // Every membership now depends on n1.
     let stays = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon node renew"), "{stays:?}");
     // A thief may have made n2 leave, so n2 can still be expelled permanently afterwards.
@@ -217,7 +218,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
 }
 
 #[test]
-fn what_changed_is_listed_after_a_node_was_in_wrong_hands() {
+fn changes_are_listed_after_a_node_compromise() {
     let mut cluster = Cluster::begin();
     for name in ["n2", "n3"] {
         cluster.init(name, free_address());
@@ -226,7 +227,7 @@ fn what_changed_is_listed_after_a_node_was_in_wrong_hands() {
     }
     for (name, scope) in [("n2", "honest"), ("n3", "stolen")] {
         let set = ["scope", "set", scope, "description=x", "--wait", "all", "--timeout", "20"];
-        assert_eq!(cluster.ask(name, &set)["concern_met"], true);
+        assert_eq!(cluster.run_json(name, &set)["concern_met"], true);
     }
     let expel = ["--json", "cluster", "expel", "n3", "--keep", "n2", "--compromised", "--since", "1"];
     let expelled = cluster.with_key("n1", &expel);
@@ -245,10 +246,10 @@ fn what_changed_is_listed_after_a_node_was_in_wrong_hands() {
     assert_eq!(listed["complete"], true);
 
     // Other nodes list the changes too, without the cluster key. Changes older than `--since` are left out.
-    let known = cluster.ask("n2", &["cluster", "changed", "--since", "1"]);
+    let known = cluster.run_json("n2", &["cluster", "changed", "--since", "1"]);
     assert!(known["changed_entries"].to_string().contains("scopes/stolen"), "{known}");
     cluster.until("what is older is left out", |cluster| {
-        let recent = cluster.ask("n2", &["cluster", "changed", "--since", "0"]);
+        let recent = cluster.run_json("n2", &["cluster", "changed", "--since", "0"]);
         !recent["changed_entries"].to_string().contains("stolen")
     });
 }
@@ -264,7 +265,7 @@ fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repea
     let policies =
         ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
     let set = [&["settings", "set", "policies"][..], &policies].concat();
-    cluster.until("the policies are saved", |cluster| cluster.ask("n1", &set)["changed"] == true);
+    cluster.until("the policies are saved", |cluster| cluster.run_json("n1", &set)["changed"] == true);
     cluster.running.truncate(1);
     let expel = ["--json", "node", "expel", "n3", "--keep", "n2", "--compromised"];
     for (wait, code) in [(&["--wait", "all", "--timeout", "1"][..], 3), (&[], 0)] {
@@ -273,11 +274,11 @@ fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repea
         let length = documents.find_map(|document| document["password"].as_str().map(str::len));
         assert_eq!((output.status.code(), length), (Some(code), Some(128)), "{output:?}");
     }
-    assert!(cluster.ask("n1", &["user", "link", "admin"])["link"].is_string());
+    assert!(cluster.run_json("n1", &["user", "link", "admin"])["link"].is_string());
 }
 
 #[test]
-fn members_are_put_out_by_id_and_kept_though_there_are_many() {
+fn members_are_expelled_by_id_and_many_can_be_kept() {
     let cluster = Cluster::begin();
     let crypto = crypto::production();
     let scalar = URL_SAFE_NO_PAD.decode(&cluster.key).expect("it was printed so");
@@ -288,11 +289,11 @@ fn members_are_put_out_by_id_and_kept_though_there_are_many() {
     let by_key = |node| Statement::sign(&*key, &key.public(), (StatementKind::Admit, node), None, now());
     let by_node = |node| Statement::sign(own.signer(), &key.public(), (StatementKind::Admit, node), None, now());
     let known: Vec<Statement> = (1..=16).map(|number| by_key(NodeId([number; 16]))).collect();
-    cluster.tell("n1", &known);
+    cluster.submit_statements("n1", &known);
     let [bad, good] = [NodeId([0xbb; 16]), NodeId([0xaa; 16])];
-    cluster.tell("n1", &[by_node(bad), by_node(good)]);
+    cluster.submit_statements("n1", &[by_node(bad), by_node(good)]);
     let ids = || {
-        let members = cluster.ask("n1", &["cluster", "list"]);
+        let members = cluster.run_json("n1", &["cluster", "list"]);
         let ids = members.as_array().into_iter().flatten().filter_map(|member| member["node_id"].as_str());
         ids.map(str::to_owned).collect::<Vec<_>>()
     };
@@ -312,7 +313,7 @@ fn members_are_put_out_by_id_and_kept_though_there_are_many() {
 }
 
 #[test]
-fn a_newcomer_needs_the_secret_of_the_link() {
+fn joining_requires_the_link_secret() {
     let (mut cluster, secret) = (Cluster::begin(), symbolon(&["cluster", "secret"]).stdout);
     cluster.running.clear();
     cluster.link("n1", &secret);
@@ -340,7 +341,7 @@ fn a_newcomer_needs_the_secret_of_the_link() {
 }
 
 #[test]
-fn a_refused_node_is_no_member_and_its_invitation_stays_good() {
+fn rejected_node_does_not_join_and_its_invitation_stays_valid() {
     let mut cluster = Cluster::begin();
     let invitation = cluster.invite("n1");
     // No issuer is given, so the node uses its own address as the issuer.
@@ -376,7 +377,7 @@ fn a_node_that_is_made_to_join_shows_no_secret_and_knows_its_issuer() {
     cluster.serve("n2", None);
     assert!(!settings.invitation_file().exists(), "it is used");
     cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
-    let users = cluster.ask("n2", &["user", "list"]);
+    let users = cluster.run_json("n2", &["user", "list"]);
     assert!(users.to_string().contains("\"admin\""), "{users}");
 
     for wrong in ["nonsense", "127.0.0.1:1/short"] {
@@ -418,7 +419,7 @@ fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
 }
 
 #[test]
-fn a_lone_node_says_that_an_invitation_comes_too_late_and_does_not_leave() {
+fn single_node_warns_of_a_late_invitation_and_cannot_leave() {
     let mut cluster = Cluster::begin();
     let left = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&left.stderr).contains("the last member cannot leave"), "{left:?}");
@@ -447,7 +448,7 @@ fn a_lone_node_says_that_an_invitation_comes_too_late_and_does_not_leave() {
 }
 
 #[test]
-fn whoever_takes_away_the_last_administrator_hears_what_brings_one_back() {
+fn removing_the_last_administrator_prints_recovery_advice() {
     let cluster = Cluster::begin();
     let run = |command: &[&str]| {
         let done = symbolon(&[&["--config", &cluster.config("n1")], command].concat());
@@ -468,7 +469,7 @@ fn whoever_takes_away_the_last_administrator_hears_what_brings_one_back() {
 }
 
 #[test]
-fn a_node_that_was_put_out_sends_callers_away_and_is_listed_so() {
+fn expelled_node_rejects_requests_and_is_listed_as_expelled() {
     let mut cluster = Cluster::begin();
     for name in ["n2", "n3"] {
         cluster.init(name, free_address());
@@ -480,7 +481,7 @@ fn a_node_that_was_put_out_sends_callers_away_and_is_listed_so() {
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
     assert!(expelled.status.success() && said.contains("from your load balancer"), "{expelled:?}");
     let state = |cluster: &Cluster, of: &str, asked: &str| {
-        let status = cluster.ask(asked, &["status"]);
+        let status = cluster.run_json(asked, &["status"]);
         let rows = status.as_array().cloned().unwrap_or_default();
         let states: Vec<String> =
             rows.iter().filter(|row| row["name"] == *of).map(|row| row["state"].to_string()).collect();

@@ -11,7 +11,7 @@ use symbolon_core::wire::audit::AuditEntry;
 use symbolon_server::i18n::{Messages, message_record, messages, recognize};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 
 /// One message, as the catalog's files have it.
 #[derive(Deserialize)]
@@ -58,7 +58,7 @@ fn placeholders(sentence: &str) -> BTreeSet<&str> {
 }
 
 /// The sentence with a different value for each placeholder.
-fn filled(sentence: &str) -> String {
+fn fill_placeholders(sentence: &str) -> String {
     let fill = |text: String, name: &str| text.replace(&format!("{{{name}}}"), &format!("<{name}>"));
     placeholders(sentence).into_iter().fold(sentence.to_owned(), fill)
 }
@@ -94,11 +94,11 @@ fn current_and_released_sentences_resolve_to_their_own_entry() {
     let (german, french) = (Messages::built_in("de-CH"), Messages::built_in("fr"));
     for entry in catalog() {
         for wording in entry.wordings() {
-            let sentence = filled(wording);
+            let sentence = fill_placeholders(wording);
             let found = recognize(&sentence).map(|found| (found.id(), found.is_current()));
             assert_eq!(found, Some((entry.id.as_str(), *wording == entry.en)), "{sentence}");
-            assert_eq!(german.say(&sentence), filled(&entry.de), "{}", entry.id);
-            assert_eq!(french.say(&sentence), filled(&entry.fr), "{}", entry.id);
+            assert_eq!(german.say(&sentence), fill_placeholders(&entry.de), "{}", entry.id);
+            assert_eq!(french.say(&sentence), fill_placeholders(&entry.fr), "{}", entry.id);
         }
     }
 }
@@ -107,12 +107,12 @@ fn current_and_released_sentences_resolve_to_their_own_entry() {
 fn english_shows_the_current_wording() {
     let english = Messages::built_in("en");
     for entry in catalog() {
-        let current = filled(&entry.en);
+        let current = fill_placeholders(&entry.en);
         assert_eq!(english.say(&current), current, "{}", entry.id);
         // A shorter sentence without placeholders could be unrelated text.
         let is_distinctive = |old: &&String| old.contains('{') || old.split(' ').count() > 2;
         if let Some(old) = entry.released.as_ref().filter(is_distinctive) {
-            assert_eq!(english.say(&filled(old)), current, "{}", entry.id);
+            assert_eq!(english.say(&fill_placeholders(old)), current, "{}", entry.id);
         }
     }
 }
@@ -165,7 +165,7 @@ fn record_is_preferred_unless_it_is_unusable() {
 #[tokio::test]
 async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404);
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();

@@ -9,14 +9,14 @@ use source::{Literal, Source};
 use symbolon_server::i18n::{Messages, messages, recognize};
 use symbolon_server::recipes;
 
-/// Where such sentences arise.
-const PLACES: &[&str] = &[
+/// The source paths that contain user-facing messages.
+const MESSAGE_SOURCES: &[&str] = &[
     "core/src/admin/",
     "core/src/apps/",
-    "core/src/ask/",
+    "core/src/request/",
     "core/src/login/",
     "core/src/oauth/",
-    "core/src/replica/ask.rs",
+    "core/src/replica/requests.rs",
     "core/src/replica/readiness.rs",
     "core/src/state/",
     "node/api/src/presets.rs",
@@ -26,12 +26,12 @@ const PLACES: &[&str] = &[
     "node/server/src/cluster/kubernetes.rs",
     "node/server/src/recipes/roles.rs",
     "node/server/src/recipes/values.rs",
-    "node/server/src/recipes/wanted.rs",
+    "node/server/src/recipes/connect.rs",
     "node/server/src/saml/",
     "node/server/src/setup/branding/upload.rs",
 ];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
-const PARTLY_SHOWN: &[&str] = &[
+const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/import/src/",
     "node/server/src/config/",
     "node/server/src/mail/message.rs",
@@ -42,7 +42,7 @@ const PARTLY_SHOWN: &[&str] = &[
     "node/server/src/storage/backup/destination.rs",
 ];
 /// The source paths whose messages only programs read.
-const FOR_PROGRAMS: &[&str] = &[
+const MACHINE_ONLY_SOURCES: &[&str] = &[
     "node/server/src/http/apps/forward_auth/response.rs",
     "core/src/apps/ldap/",
     "core/src/state/merge/history.rs",
@@ -56,7 +56,7 @@ const FOR_PROGRAMS: &[&str] = &[
     "node/server/src/http/peer/uploads.rs",
 ];
 /// String literals after these tokens are log messages, notes for developers, or keys.
-const SILENT: &[&str] = &[
+const IGNORED_CONTEXTS: &[&str] = &[
     "about:",
     "assert!(",
     "assert_eq!(",
@@ -75,7 +75,7 @@ const SILENT: &[&str] = &[
     "write!(",
 ];
 /// Prefixes of literals that are not messages: headers, names within audit lines, and output of commands.
-const NO_MESSAGES: &[&str] = &[
+const IGNORED_PREFIXES: &[&str] = &[
     "`symbolon apply`",
     " out of ",
     "$apr1$ ",
@@ -129,13 +129,13 @@ const NO_MESSAGES: &[&str] = &[
 fn untranslated(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<String> {
     let is_place = |path: &str| {
         let begins = |all: &[&str]| all.iter().any(|place| path.starts_with(place));
-        begins(PLACES) && !begins(FOR_PROGRAMS)
+        begins(MESSAGE_SOURCES) && !begins(MACHINE_ONLY_SOURCES)
     };
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust() && is_place(&source.path)) {
         let product = source.text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
         for literal in source::literals(product).into_iter().filter(|literal| is_message(source, literal)) {
-            let said = filled(&literal.text);
+            let said = fill_placeholders(&literal.text);
             if !is_known(said.trim()) {
                 findings.push(format!("{}:{}: {said:?}", source.path, literal.line));
             }
@@ -144,9 +144,9 @@ fn untranslated(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<Stri
     findings
 }
 
-/// Whether a text could be a sentence for people: it has two words at least, and nothing before it says otherwise.
+/// Whether a literal could be a user-facing message: it has at least two words, and its context does not exclude it.
 fn is_message(source: &Source, literal: &Literal) -> bool {
-    let own = filled(&literal.text).replace("\"x\"", "");
+    let own = fill_placeholders(&literal.text).replace("\"x\"", "");
     let is_word = |word: &&str| word.chars().filter(|char| char.is_alphabetic()).count() > 1;
     let words = own.split_whitespace().filter(is_word).count();
     let before: String = source.code.chars().take(literal.at).collect();
@@ -158,20 +158,20 @@ fn is_message(source: &Source, literal: &Literal) -> bool {
         && before.rsplit("\n}").next().is_some_and(|item| item.contains("routes() -> Routes {"));
     words > 1
         && !describes_route
-        && !SILENT.iter().any(is_silent)
-        && !NO_MESSAGES.iter().any(|one| literal.text.starts_with(one))
+        && !IGNORED_CONTEXTS.iter().any(is_silent)
+        && !IGNORED_PREFIXES.iter().any(|one| literal.text.starts_with(one))
 }
 
 /// Whether this call is not closed yet at the end of the code.
 fn is_open(code: &str, call: &str) -> bool {
     let Some((before, after)) = code.rsplit_once(call).filter(|_| call.ends_with('(')) else { return false };
-    // `#[error("…")]` is no `error!(…)`.
+    // `#[error("…")]` must not be mistaken for `error!(…)`.
     let is_whole = !before.ends_with(|char: char| source::is_word(char));
     is_whole && after.matches('(').count() >= after.matches(')').count()
 }
 
-/// A sentence as people read it, with something in the place of each value.
-fn filled(text: &str) -> String {
+/// Replaces each placeholder in a message with a sample value.
+fn fill_placeholders(text: &str) -> String {
     let mut parts = text.split('{');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |said, part| match part.split_once('}') {
@@ -224,7 +224,9 @@ const RETIRED: &[&str] = &[
 
 #[test]
 fn no_translation_outlives_its_sentence() {
-    let places = |source: &&Source| PLACES.iter().chain(PARTLY_SHOWN).any(|place| source.path.starts_with(place));
+    let places = |source: &&Source| {
+        MESSAGE_SOURCES.iter().chain(PARTLY_TRANSLATED_SOURCES).any(|place| source.path.starts_with(place))
+    };
     let code = source::project().iter().filter(places).flat_map(|source| source::literals(&source.text));
     let mut said: Vec<String> = code.map(|literal| literal.text).collect();
     said.extend(
@@ -248,7 +250,7 @@ fn no_translation_outlives_its_sentence() {
 }
 
 /// Questions that change nothing, and whose refusal leaves no audit line.
-const WITHOUT_A_LINE: &[&str] = &[
+const UNAUDITED_REQUESTS: &[&str] = &[
     "accept_saml_request",
     "ask_for_passkey",
     "begin_authenticator_enrolment",
@@ -282,10 +284,10 @@ const WITHOUT_A_LINE: &[&str] = &[
 ];
 
 #[test]
-fn each_deed_has_a_sentence_in_the_audit_log() {
+fn each_action_has_an_audit_log_message() {
     let (mut missing, mut seen) = (Vec::new(), 0);
     let project = source::project();
-    let lines = project.iter().filter(|source| source.path.starts_with("node/server/src/http/console/line/"));
+    let lines = project.iter().filter(|source| source.path.starts_with("node/server/src/http/console/audit_format/"));
     let teller: String = lines.map(|source| source.text.as_str()).collect();
     for source in project.iter().filter(|source| source.path.starts_with("core/src/")) {
         let questions = source
@@ -296,7 +298,7 @@ fn each_deed_has_a_sentence_in_the_audit_log() {
             questions.filter_map(|code| code.split_once("const NAME: &'static str = \"")?.1.split('"').next());
         for name in names {
             seen += 1;
-            if !WITHOUT_A_LINE.contains(&name) && !teller.contains(&format!("\"{name}\"")) {
+            if !UNAUDITED_REQUESTS.contains(&name) && !teller.contains(&format!("\"{name}\"")) {
                 missing.push(name.to_owned());
             }
         }
@@ -304,7 +306,7 @@ fn each_deed_has_a_sentence_in_the_audit_log() {
     assert!(seen > 60, "{seen} questions");
     assert!(
         missing.is_empty(),
-        "the audit log has no sentence for these: give them one in node/server/src/http/console/line/: {missing:?}"
+        "the audit log has no sentence for these: give them one in node/server/src/http/console/audit_format/: {missing:?}"
     );
 }
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::common::{self, World};
+use crate::common::{self, TestNode};
 
 /// A sample of the Prometheus text, by its name with all labels.
 struct Samples(String);
 
 impl Samples {
-    async fn of(world: &World) -> Samples {
+    async fn scrape(world: &TestNode) -> Samples {
         let answer = world.get("/metrics").await.expect(200);
         Samples(String::from_utf8(answer.body.to_vec()).expect("text"))
     }
@@ -25,23 +25,23 @@ impl Samples {
 }
 
 /// Polls the metrics until the condition holds, and returns them.
-async fn eventually(world: &World, holds: impl Fn(&Samples) -> bool) -> Samples {
+async fn eventually(world: &TestNode, holds: impl Fn(&Samples) -> bool) -> Samples {
     let told = async {
         loop {
-            let now = Samples::of(world).await;
+            let now = Samples::scrape(world).await;
             if holds(&now) {
                 break now;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(common::PATIENCE, told).await.expect("in time")
+    tokio::time::timeout(common::TEST_TIMEOUT, told).await.expect("in time")
 }
 
 #[tokio::test]
-async fn sign_ins_and_tokens_are_counted_by_way_and_outcome() {
-    let world = World::plain().await;
-    let begin = Samples::of(&world).await;
+async fn sign_ins_and_tokens_are_counted_by_method_and_outcome() {
+    let world = TestNode::plain().await;
+    let begin = Samples::scrape(&world).await;
     let (right, wrong) = (
         r#"symbolon_sign_ins_total{way="password",outcome="ok"}"#,
         r#"symbolon_sign_ins_total{way="password",outcome="bad_credentials"}"#,
@@ -77,15 +77,15 @@ async fn sign_ins_and_tokens_are_counted_by_way_and_outcome() {
 }
 
 #[tokio::test]
-async fn a_disk_that_refuses_is_counted_while_it_does_and_afterwards() {
-    let world = World::plain().await;
-    assert_eq!(Samples::of(&world).await.value("symbolon_persist_errors_total"), 0.0);
+async fn disk_failures_appear_in_metrics_during_and_after_the_outage() {
+    let world = TestNode::plain().await;
+    assert_eq!(Samples::scrape(&world).await.value("symbolon_persist_errors_total"), 0.0);
     world.gate.fail();
     let is_told = |now: &Samples| now.value("symbolon_persist_errors_total") == 1.0;
     let failing = eventually(&world, |now| now.value("symbolon_ready") == 0.0 && is_told(now)).await;
     assert!(failing.0.contains(r#"symbolon_not_ready{reason="store"#), "{}", failing.0);
     world.ready().await;
-    let well = Samples::of(&world).await;
+    let well = Samples::scrape(&world).await;
     assert_eq!((well.value("symbolon_ready"), well.value("symbolon_persist_errors_total")), (1.0, 1.0));
     assert!(!well.0.contains("symbolon_not_ready"), "what is gone leaves no line: {}", well.0);
     world.stop().await;

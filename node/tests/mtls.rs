@@ -21,10 +21,10 @@ use symbolon_server::pki::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{Answer, FORM, PATIENCE, World, at, directory, free_address};
+use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, at, directory, free_address};
 
 /// A certificate with its key.
-type Shown = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
+type ClientIdentity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
 fn params(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
@@ -34,7 +34,7 @@ fn params(name: &str) -> CertificateParams {
     params
 }
 
-/// An authority for clients.
+/// Creates a CA for client certificates.
 fn authority() -> (String, Issuer<'static, KeyPair>) {
     let (mut params, key) = (params("An authority"), KeyPair::generate().expect("a key"));
     params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -42,12 +42,12 @@ fn authority() -> (String, Issuer<'static, KeyPair>) {
     (pem, Issuer::new(params, key))
 }
 
-fn shown(name: &str, authority: &Issuer<'_, KeyPair>) -> Shown {
-    shown_with(None, name, authority)
+fn issue_identity(name: &str, authority: &Issuer<'_, KeyPair>) -> ClientIdentity {
+    issue_with_serial(None, name, authority)
 }
 
 /// Issues a client certificate with this serial number.
-fn shown_with(serial: Option<u64>, name: &str, authority: &Issuer<'_, KeyPair>) -> Shown {
+fn issue_with_serial(serial: Option<u64>, name: &str, authority: &Issuer<'_, KeyPair>) -> ClientIdentity {
     let key = KeyPair::generate().expect("a key");
     let mut params = params(name);
     params.serial_number = serial.map(SerialNumber::from);
@@ -56,21 +56,26 @@ fn shown_with(serial: Option<u64>, name: &str, authority: &Issuer<'_, KeyPair>) 
 }
 
 /// Sends a form to the mutual TLS port.
-async fn form(world: &World, shown: Option<&Shown>, path: &str, form: &str) -> Answer {
-    sent(world, shown, path, form).await.expect("an answer")
+async fn form(world: &TestNode, identity: Option<&ClientIdentity>, path: &str, form: &str) -> TestResponse {
+    try_post(world, identity, path, form).await.expect("an answer")
 }
 
 /// Sends a form to the mutual TLS port; `None` if the node closes the connection.
-async fn sent(world: &World, shown: Option<&Shown>, path: &str, form: &str) -> Option<Answer> {
-    sent_on(&mut connect(world, shown).await, path, form).await
+async fn try_post(
+    world: &TestNode,
+    identity: Option<&ClientIdentity>,
+    path: &str,
+    form: &str,
+) -> Option<TestResponse> {
+    post_on(&mut connect(world, identity).await, path, form).await
 }
 
-async fn connect(world: &World, shown: Option<&Shown>) -> SendRequest<Full<Bytes>> {
+async fn connect(world: &TestNode, identity: Option<&ClientIdentity>) -> SendRequest<Full<Bytes>> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(world.ca()).expect("it is one")).expect("it can be trusted");
     let config = ClientConfig::builder_with_provider(tls::provider()).with_safe_default_protocol_versions();
     let config = config.expect("TLS 1.3").with_root_certificates(roots);
-    let config = match shown {
+    let config = match identity {
         Some((certificate, key)) => config.with_client_auth_cert(certificate.clone(), key.clone_key()),
         None => Ok(config.with_no_client_auth()),
     };
@@ -85,15 +90,15 @@ async fn connect(world: &World, shown: Option<&Shown>) -> SendRequest<Full<Bytes
 }
 
 /// Sends a form over a connection that stays open.
-async fn sent_on(sender: &mut SendRequest<Full<Bytes>>, path: &str, form: &str) -> Option<Answer> {
+async fn post_on(sender: &mut SendRequest<Full<Bytes>>, path: &str, form: &str) -> Option<TestResponse> {
     let request = Request::post(path).header(HOST, "127.0.0.1").header(CONTENT_TYPE, FORM);
     let request = request.body(Full::<Bytes>::from(form.to_owned())).expect("a request");
     let (head, body) = sender.send_request(request).await.ok()?.into_parts();
     let body = body.collect().await.expect("a body").to_bytes();
-    Some(Answer { status: head.status.as_u16(), headers: head.headers, body })
+    Some(TestResponse { status: head.status.as_u16(), headers: head.headers, body })
 }
 
-async fn register(world: &World, profile: Value) -> String {
+async fn register(world: &TestNode, profile: Value) -> String {
     let mut whole = json!({ "client_name": "bank", "tls_client_certificate_bound_access_tokens": true });
     whole.as_object_mut().expect("an object").extend(profile.as_object().expect("an object").clone());
     let created = world.json("POST", "/api/admin/clients", Some(whole)).await.expect(201).json();
@@ -102,12 +107,12 @@ async fn register(world: &World, profile: Value) -> String {
 }
 
 #[tokio::test]
-async fn a_certificate_proves_its_client() {
+async fn certificate_authenticates_its_client() {
     let (dir, listen) = (directory(), free_address().to_string());
     let ((ca, authority), (_, stranger)) = (authority(), authority());
     let ca_file = at(dir.path(), "clients.pem");
     std::fs::write(&ca_file, ca).expect("our directory");
-    let world = World::of(dir, &[("SYMBOLON_MTLS__LISTEN", &listen), ("SYMBOLON_MTLS__CA", &ca_file)]).await;
+    let world = TestNode::start_in(dir, &[("SYMBOLON_MTLS__LISTEN", &listen), ("SYMBOLON_MTLS__CA", &ca_file)]).await;
     world.login("alice", "alice123").await.expect(200);
 
     let metadata = world.get("/.well-known/openid-configuration").await.expect(200).json();
@@ -120,14 +125,14 @@ async fn a_certificate_proves_its_client() {
     });
     let id = register(&world, by_name).await;
     let wish = format!("grant_type=client_credentials&client_id={id}");
-    let bank = shown("bank", &authority);
+    let bank = issue_identity("bank", &authority);
     let token = form(&world, Some(&bank), "/token", &wish).await.expect(200).json();
     assert_eq!(token["token_type"], "Bearer");
     let token = format!("client_id={id}&token={}", token["access_token"].as_str().expect("a token"));
     let told = form(&world, Some(&bank), "/introspect", &token).await.expect(200).json();
     assert!(told["cnf"]["x5t#S256"].is_string(), "{told}");
 
-    for wrong in [Some(&shown("bank", &stranger)), Some(&shown("Bank", &authority)), None] {
+    for wrong in [Some(&issue_identity("bank", &stranger)), Some(&issue_identity("Bank", &authority)), None] {
         form(&world, wrong, "/token", &wish).await.error(401, "invalid_client");
     }
     world.form("/token", None, &wish).await.error(401, "invalid_client");
@@ -135,7 +140,7 @@ async fn a_certificate_proves_its_client() {
     // Each intermediate certificate makes the search for a path longer.
     let (mut chain, key) = (bank.0.clone(), bank.1.clone_key());
     chain.extend(std::iter::repeat_n(bank.0[0].clone(), 5));
-    assert!(sent(&world, Some(&(chain, key)), "/token", &wish).await.is_none(), "nobody needs so many");
+    assert!(try_post(&world, Some(&(chain, key)), "/token", &wish).await.is_none(), "nobody needs so many");
     for (name, value) in [("tls_client_auth_subject_dn", ""), ("tls_client_auth_san_ip", "10.0.0.1/32")] {
         let wrong = json!({ "client_name": "x", "token_endpoint_auth_method": "tls_client_auth", name: value });
         let refused = world.json("POST", "/api/admin/clients", Some(wrong)).await;
@@ -155,7 +160,7 @@ async fn a_certificate_proves_its_client() {
 }
 
 /// An authority's revocation list with these serial numbers.
-fn revoked(authority: &Issuer<'_, KeyPair>, serials: &[u64]) -> String {
+fn revocation_list(authority: &Issuer<'_, KeyPair>, serials: &[u64]) -> String {
     let revoked = |serial: &u64| RevokedCertParams {
         serial_number: SerialNumber::from(*serial),
         revocation_time: date_time_ymd(2026, 1, 1),
@@ -174,35 +179,35 @@ fn revoked(authority: &Issuer<'_, KeyPair>, serials: &[u64]) -> String {
 }
 
 #[tokio::test]
-async fn what_an_authority_revoked_proves_nothing() {
+async fn revoked_certificate_is_rejected() {
     let (dir, listen) = (directory(), free_address().to_string());
     let (ca, authority) = authority();
     let [ca_file, list] = ["clients.pem", "revoked.pem"].map(|name| at(dir.path(), name));
     std::fs::write(&ca_file, ca).expect("our directory");
-    std::fs::write(&list, revoked(&authority, &[])).expect("our directory");
+    std::fs::write(&list, revocation_list(&authority, &[])).expect("our directory");
     let settings =
         [("SYMBOLON_MTLS__LISTEN", &*listen), ("SYMBOLON_MTLS__CA", &*ca_file), ("SYMBOLON_MTLS__REVOKED", &*list)];
-    let world = World::of(dir, &settings).await;
+    let world = TestNode::start_in(dir, &settings).await;
     world.login("alice", "alice123").await.expect(200);
     let by_name = json!({
         "token_endpoint_auth_method": "tls_client_auth", "tls_client_auth_subject_dn": "CN=bank, O=Example\\, Inc.",
     });
     let wish = format!("grant_type=client_credentials&client_id={}", register(&world, by_name).await);
-    let [stolen, good] = [7, 8].map(|serial| shown_with(Some(serial), "bank", &authority));
+    let [stolen, good] = [7, 8].map(|serial| issue_with_serial(Some(serial), "bank", &authority));
     let mut open = connect(&world, Some(&stolen)).await;
-    sent_on(&mut open, "/token", &wish).await.expect("an answer").expect(200);
+    post_on(&mut open, "/token", &wish).await.expect("an answer").expect(200);
 
     let mut reloader = world.node.reloader(world.settings.clone());
     let often = Duration::from_millis(10);
-    std::fs::write(&list, revoked(&authority, &[7])).expect("our directory");
-    tokio::time::timeout(PATIENCE, reloader.renewed(often)).await.expect("in time").expect("it can be read");
-    sent_on(&mut open, "/token", &wish).await.expect("an answer").error(401, "invalid_client");
+    std::fs::write(&list, revocation_list(&authority, &[7])).expect("our directory");
+    tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(often)).await.expect("in time").expect("it can be read");
+    post_on(&mut open, "/token", &wish).await.expect("an answer").error(401, "invalid_client");
     form(&world, Some(&stolen), "/token", &wish).await.error(401, "invalid_client");
     form(&world, Some(&good), "/token", &wish).await.expect(200);
 
     // A file that cannot be read changes nothing.
     std::fs::write(&list, "no list").expect("our directory");
-    let problem = tokio::time::timeout(PATIENCE, reloader.renewed(often)).await.expect("in time").unwrap_err();
+    let problem = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(often)).await.expect("in time").unwrap_err();
     assert!(problem.to_string().starts_with("mtls.revoked: "), "{problem}");
     form(&world, Some(&stolen), "/token", &wish).await.error(401, "invalid_client");
     world.stop().await;

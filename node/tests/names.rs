@@ -1,10 +1,11 @@
-//! People sign in with names and passwords as phones, macOS, copied text and keyboards of many languages write them.
+//! Unicode normalization of names and passwords, as entered on phones, on macOS, by pasting and on international
+//! keyboards.
 
 use serde_json::json;
 use symbolon_server::crypto::password::{hash, verify};
 use symbolon_server::crypto::provider::production;
 
-use crate::common::{World, at, directory, symbolon};
+use crate::common::{TestNode, at, directory, symbolon};
 
 #[test]
 fn a_password_is_the_same_from_every_device() {
@@ -30,7 +31,7 @@ fn a_password_is_the_same_from_every_device() {
 }
 
 #[test]
-fn a_hash_of_what_was_typed_stays_right() {
+fn hashes_of_unnormalized_passwords_still_verify() {
     // These hashes were made without normalization, as older builds did.
     for (typed, hashed) in [
         (
@@ -48,8 +49,8 @@ fn a_hash_of_what_was_typed_stays_right() {
 }
 
 #[tokio::test]
-async fn people_sign_in_as_they_type() {
-    let world = World::plain().await;
+async fn sign_in_accepts_equivalent_spellings() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     for (typed, more) in [
         ("Eva ", json!({ "email": " Eva.M@example.org", "email_verified": true })),
@@ -84,8 +85,8 @@ async fn people_sign_in_as_they_type() {
 }
 
 #[tokio::test]
-async fn commands_mean_the_people_whom_a_sign_in_means() {
-    let world = World::plain().await;
+async fn commands_resolve_user_names_as_sign_in_does() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let eva = json!({ "username": "Eva", "email": "eva@example.org", "email_verified": true });
     assert_eq!(world.json("POST", "/api/admin/users", Some(eva)).await.expect(201).json()["username"], "eva");
@@ -103,8 +104,8 @@ async fn commands_mean_the_people_whom_a_sign_in_means() {
 }
 
 #[tokio::test]
-async fn guesses_count_for_the_one_who_is_meant() {
-    let world = World::plain().await;
+async fn failed_attempts_count_against_the_resolved_user() {
+    let world = TestNode::plain().await;
     for typed in
         ["alice", "Alice", "ALICE ", "\u{200b}alice", "aLICE", " alice", "alicE", "ａlice", "alice\t", "Alice "]
     {
@@ -116,7 +117,7 @@ async fn guesses_count_for_the_one_who_is_meant() {
 }
 
 #[test]
-fn a_group_of_administrators_that_nobody_is_in_is_told() {
+fn empty_administrator_group_is_reported() {
     let dir = directory();
     let config = at(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::common::{Gate, PATIENCE, World, at, directory, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, at, directory, symbolon};
 
 #[tokio::test]
-async fn a_lone_node_serves_over_tls_and_forgets_nothing() {
-    let world = World::start().await;
+async fn single_node_serves_over_tls_and_persists_its_state() {
+    let world = TestNode::start().await;
     let login = world.login("alice", "alice123").await.expect(200);
     assert!(login.header("set-cookie").starts_with("__Host-symbolon_session="), "{login:?}");
     assert!(login.header("set-cookie").contains("; Secure; Path=/;"), "{login:?}");
@@ -32,7 +32,7 @@ async fn a_lone_node_serves_over_tls_and_forgets_nothing() {
     world.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "to read" }))).await.expect(200);
 
     let dir = world.stop().await;
-    let world = World::of(dir, &[]).await;
+    let world = TestNode::start_in(dir, &[]).await;
     assert_eq!(
         world.form("/introspect", None, &question).await.expect(200).json(),
         json!({ "active": false }),
@@ -52,7 +52,7 @@ async fn a_lone_node_serves_over_tls_and_forgets_nothing() {
 
 #[tokio::test]
 async fn a_blocked_disk_stops_writes_and_nothing_else() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret) = world.client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
@@ -75,13 +75,13 @@ async fn a_blocked_disk_stops_writes_and_nothing_else() {
     assert_eq!(scopes, json!({ "scopes": [] }), "what is not durable is not shown");
 
     world.gate.open();
-    tokio::time::timeout(PATIENCE, write).await.expect("the disk is back").expect(200);
+    tokio::time::timeout(TEST_TIMEOUT, write).await.expect("the disk is back").expect(200);
     world.stop().await;
 }
 
 #[tokio::test]
-async fn a_failed_disk_is_told_and_the_replica_boots_anew() {
-    let world = World::plain().await;
+async fn disk_failure_is_reported_and_the_replica_restarts() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let scope = || Some(json!({ "description": "" }));
     world.json("PUT", "/api/admin/scopes/before", scope()).await.expect(200);
@@ -91,14 +91,14 @@ async fn a_failed_disk_is_told_and_the_replica_boots_anew() {
     world.gate.fail();
     lost.await.error(503, "unavailable");
     assert_eq!(world.get("/readyz").await.expect(503).json()["ready"], false);
-    world.gate.forget();
+    world.gate.discard_writes();
 
     let back = async {
         while world.json("PUT", "/api/admin/scopes/after", scope()).await.status != 200 {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, back).await.expect("it boots anew");
+    tokio::time::timeout(TEST_TIMEOUT, back).await.expect("it boots anew");
     let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
     let names: Vec<_> =
         scopes["scopes"].as_array().expect("a list").iter().map(|scope| scope["id"].clone()).collect();
@@ -108,7 +108,7 @@ async fn a_failed_disk_is_told_and_the_replica_boots_anew() {
 
 #[tokio::test]
 async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret) = world.client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
@@ -120,18 +120,20 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
     world.gate.shut();
     world.gate.fail();
     let next_incarnation = async {
-        while world.gate.holds() == 0 {
+        while world.gate.blocked_writes() == 0 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, next_incarnation).await.expect("the next incarnation asks for its first write");
+    tokio::time::timeout(TEST_TIMEOUT, next_incarnation)
+        .await
+        .expect("the next incarnation asks for its first write");
     let ready = world.get("/readyz").await.expect(503).json();
     assert!(ready["reasons"].to_string().contains("store_failed"), "{ready}");
     assert_eq!(world.get("/jwks").await.expect(200).json(), keys);
     assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
     world.json("GET", "/api/admin/clients", None).await.expect(200);
     let change = Some(json!({ "description": "" }));
-    let refused = tokio::time::timeout(PATIENCE / 6, world.json("PUT", "/api/admin/scopes/late", change)).await;
+    let refused = tokio::time::timeout(TEST_TIMEOUT / 6, world.json("PUT", "/api/admin/scopes/late", change)).await;
     refused.expect("whoever asks is told at once").error(503, "unavailable");
     world.gate.open();
     world.ready().await;
@@ -142,8 +144,8 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
 
 /// A full disk keeps the replica from booting, perhaps for hours.
 #[tokio::test]
-async fn while_the_disk_is_full_nobody_waits_for_the_replica() {
-    let world = World::plain().await;
+async fn requests_do_not_wait_for_the_replica_while_the_disk_is_full() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let database = rusqlite::Connection::open(world.settings.data_dir.join("symbolon.db")).expect("a database");
     let tables = "SELECT group_concat(name) FROM sqlite_schema WHERE type = 'table'";
@@ -160,13 +162,13 @@ async fn while_the_disk_is_full_nobody_waits_for_the_replica() {
     let change = || world.json("PUT", "/api/admin/scopes/late", Some(json!({ "description": "" })));
     change().await.error(503, "unavailable");
     let no_replica = async { while world.get("/readyz").await.status != 503 {} };
-    tokio::time::timeout(PATIENCE, no_replica).await.expect("the node is not ready");
+    tokio::time::timeout(TEST_TIMEOUT, no_replica).await.expect("the node is not ready");
     for _ in 0..3 {
         let asked = async {
             world.get("/api/gossip/stats").await.expect(503);
             change().await.error(503, "unavailable");
         };
-        tokio::time::timeout(PATIENCE / 6, asked).await.expect("they are answered at once");
+        tokio::time::timeout(TEST_TIMEOUT / 6, asked).await.expect("they are answered at once");
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
     on_each(&|table| format!("DROP TRIGGER full_{table};"));
@@ -177,7 +179,7 @@ async fn while_the_disk_is_full_nobody_waits_for_the_replica() {
 
 #[tokio::test]
 async fn before_its_first_write_a_single_node_validates_but_does_not_issue() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret) = world.client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
@@ -185,9 +187,9 @@ async fn before_its_first_write_a_single_node_validates_but_does_not_issue() {
     let question = format!("{auth}&token={}", token["access_token"].as_str().expect("a token"));
     let dir = world.stop().await;
 
-    let gate = Gate::default();
+    let gate = WriteGate::default();
     gate.shut();
-    let world = World::begin(dir, &[("SYMBOLON_HTTP__PLAIN", "true")], gate).await;
+    let world = TestNode::spawn(dir, &[("SYMBOLON_HTTP__PLAIN", "true")], gate).await;
     assert_eq!(world.get("/jwks").await.expect(200).json()["keys"].as_array().map(Vec::len), Some(1));
     assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
     let issuance = format!("{auth}&grant_type=client_credentials");
@@ -203,8 +205,8 @@ async fn before_its_first_write_a_single_node_validates_but_does_not_issue() {
 }
 
 #[tokio::test]
-async fn a_stopping_node_answers_what_is_open() {
-    let world = World::plain().await;
+async fn stopping_node_completes_requests_in_flight() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     world.gate.shut();
     let mut write = Box::pin(world.json("PUT", "/api/admin/scopes/last", Some(json!({ "description": "" }))));
@@ -219,7 +221,7 @@ async fn a_stopping_node_answers_what_is_open() {
 
 #[tokio::test]
 async fn the_key_exchange_is_the_hybrid_one() {
-    let world = World::start().await;
+    let world = TestNode::start().await;
     let trust = symbolon_server::pki::tls::client(Some(&world.ca())).expect("the CA of init");
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = rustls_pki_types::ServerName::try_from("localhost").expect("a name");
@@ -234,7 +236,7 @@ async fn the_key_exchange_is_the_hybrid_one() {
 
 #[tokio::test]
 async fn password_hashes_are_bounded() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     // Each attempt has its own user name, since wrong passwords are limited per user.
     let names: Vec<String> = (0..120).map(|number| format!("user-{number}")).collect();
     let attempts: Vec<_> = names.iter().map(|name| world.login(name, "wrong")).collect();
@@ -255,7 +257,7 @@ async fn password_hashes_are_bounded() {
     world.stop().await;
 }
 
-/// All of these at once.
+/// Runs these futures concurrently.
 async fn join_all<T>(futures: Vec<impl Future<Output = T>>) -> Vec<T> {
     let mut futures: Vec<_> = futures.into_iter().map(|future| (Box::pin(future), None)).collect();
     std::future::poll_fn(|context| {
@@ -292,7 +294,7 @@ fn a_port_in_use_names_who_has_it_and_what_to_change() {
 }
 
 #[test]
-fn the_command_line_says_what_is_wrong_and_how_bad() {
+fn cli_reports_errors_with_matching_exit_codes() {
     let dir = directory();
     let node = at(dir.path(), "node");
     let config = format!("{node}/symbolon.toml");
@@ -333,9 +335,9 @@ fn a_second_node_takes_ca_and_users_of_the_first() {
 }
 
 /// Damages the database of a stopped node; it starts empty and unconfirmed, and the damaged file is kept.
-async fn comes_back_empty_after(damage: impl FnOnce(&std::path::Path)) {
+async fn assert_starts_empty_after(damage: impl FnOnce(&std::path::Path)) {
     let plain = [("SYMBOLON_HTTP__PLAIN", "true")];
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     for scope in 0..100 {
         let path = format!("/api/admin/scopes/read.{scope}");
@@ -362,7 +364,7 @@ async fn comes_back_empty_after(damage: impl FnOnce(&std::path::Path)) {
 
 #[tokio::test]
 async fn a_row_that_cannot_be_read_is_moved_aside_with_all_others() {
-    comes_back_empty_after(|database| {
+    assert_starts_empty_after(|database| {
         let connection = rusqlite::Connection::open(database).expect("a database");
         let half = "UPDATE cells SET value = substr(value, 1, length(value) / 2) \
                     WHERE key = (SELECT key FROM cells LIMIT 1)";
@@ -373,7 +375,7 @@ async fn a_row_that_cannot_be_read_is_moved_aside_with_all_others() {
 
 #[tokio::test]
 async fn a_database_with_a_hole_is_moved_aside() {
-    comes_back_empty_after(|database| {
+    assert_starts_empty_after(|database| {
         let file = std::fs::OpenOptions::new().write(true).open(database).expect("our file");
         let end = file.metadata().expect("our file").len();
         assert!(end > 8 * 4096, "the log was folded in when the node stopped");

@@ -9,7 +9,7 @@ use hyper::body::Bytes;
 use serde_json::{Value, json};
 use symbolon_server::http::route_list;
 
-use crate::common::World;
+use crate::common::TestNode;
 
 /// Pages for people are not in the OpenAPI document, except the one to which apps send them. Neither are the
 /// paths that exist on protected sites and not on the issuer.
@@ -18,7 +18,7 @@ fn is_described(path: &str) -> bool {
 }
 
 /// The paths that the sources of the HTTP interface route, and those of the admin API.
-fn routed() -> BTreeSet<String> {
+fn routed_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("server/src/http")];
     while let Some(directory) = directories.pop() {
@@ -37,17 +37,17 @@ fn routed() -> BTreeSet<String> {
     paths
 }
 
-fn described(document: &Value) -> BTreeSet<String> {
+fn documented_paths(document: &Value) -> BTreeSet<String> {
     document["paths"].as_object().expect("paths").keys().cloned().collect()
 }
 
 #[tokio::test]
 async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
-    let paths: BTreeSet<String> = routed().into_iter().filter(|path| is_described(path)).collect();
+    let paths: BTreeSet<String> = routed_paths().into_iter().filter(|path| is_described(path)).collect();
     assert_eq!(
-        described(&document),
+        documented_paths(&document),
         paths,
         "a route has a line in node/server/src/http/openapi, and a line has a route"
     );
@@ -63,8 +63,8 @@ async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
 }
 
 #[tokio::test]
-async fn the_document_is_whole() {
-    let world = World::plain().await;
+async fn document_is_complete() {
+    let world = TestNode::plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
     assert_eq!(document["openapi"], "3.1.0");
     let schemas = document["components"]["schemas"].as_object().expect("schemas");
@@ -90,7 +90,7 @@ async fn the_document_is_whole() {
 
 #[tokio::test]
 async fn the_page_shows_every_operation_and_runs_no_code() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
     let page = world.get("/api/docs").await.expect(200);
     assert!(page.header("content-security-policy").starts_with("default-src 'none'"), "{page:?}");
@@ -104,8 +104,8 @@ async fn the_page_shows_every_operation_and_runs_no_code() {
 }
 
 #[tokio::test]
-async fn a_path_that_is_no_text_gets_an_error_as_described() {
-    let world = World::plain().await;
+async fn non_utf8_path_gets_the_documented_error() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let answer = world.get("/register/%ff").await.error(400, "invalid_request").json();
     assert!(answer["error_description"].is_string(), "{answer}");

@@ -1,4 +1,4 @@
-//! The operator at the machine itself, and the audit trail: who administers a node, and what is recorded about it.
+//! Local operator access and the audit log: who may administer a node, and what is recorded.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -9,11 +9,11 @@ use symbolon_core::login::operator::{Request, sign};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 
-use crate::common::{PATIENCE, World, at, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, at, symbolon};
 
 #[tokio::test]
 async fn the_identity_file_is_enough_to_administer_a_node() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let crypto = symbolon_server::crypto::provider::production();
     let keys =
         symbolon_server::crypto::identity::load(&world.settings.identity_file, None, &crypto).expect("init made it");
@@ -52,8 +52,8 @@ async fn the_identity_file_is_enough_to_administer_a_node() {
 }
 
 #[tokio::test]
-async fn the_trail_names_sessions_and_no_password_that_was_typed_as_a_name() {
-    let world = World::plain().await;
+async fn audit_log_names_sessions_but_omits_passwords_entered_as_names() {
+    let world = TestNode::plain().await;
     for typed in ["Corr3ct horse", "corr3ct HORSE ", "another"] {
         world.login(typed, "alice").await.error(401, "bad_credentials");
     }
@@ -69,7 +69,7 @@ async fn the_trail_names_sessions_and_no_password_that_was_typed_as_a_name() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    let lines = tokio::time::timeout(PATIENCE, told).await.expect("a log-in has its session");
+    let lines = tokio::time::timeout(TEST_TIMEOUT, told).await.expect("a log-in has its session");
     let all = lines.to_string().to_lowercase();
     assert!(!all.contains("horse") && !all.contains("another"), "{all}");
     let refused = lines.as_array().expect("lines").iter().filter(|line| line["refused"].is_string());

@@ -5,14 +5,14 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use symbolon_core::ask::UrlSource::{self, Administrator, SelfRegistered};
-use symbolon_core::ask::{Call, Worked};
+use symbolon_core::request::UrlSource::{self, Administrator, SelfRegistered};
+use symbolon_core::request::{UpstreamRequest, WorkResult};
 use symbolon_server::config;
 use symbolon_server::net::fetch::Fetcher;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::common::World;
+use crate::common::TestNode;
 
 /// The value of `Proxy-Authorization` for `user:p%40ss`.
 const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpwQHNz";
@@ -81,7 +81,7 @@ fn fetcher(ca: Option<&Path>, allows_private: bool, variables: &[(&str, &str)]) 
 
 async fn fetches(fetcher: &Fetcher, source: UrlSource, url: &str) -> bool {
     let fetched = fetcher.document_for(source, url.to_owned(), Duration::from_secs(600)).await;
-    matches!(fetched, Worked::Fetched { text: Some(_), .. })
+    matches!(fetched, WorkResult::Fetched { text: Some(_), .. })
 }
 
 #[tokio::test]
@@ -99,15 +99,15 @@ async fn cached_documents_outlast_an_outage_unless_the_caller_needs_a_recent_cop
         }
     });
     let fetcher = fetcher(None, false, &[]);
-    let calls = async |call| matches!(fetcher.call(call).await, Worked::Called { text: Some(_), .. });
-    assert!(fetches(&fetcher, Administrator, &url).await && calls(Call::read(&url)).await);
+    let calls = async |call| matches!(fetcher.call(call).await, WorkResult::Called { text: Some(_), .. });
+    assert!(fetches(&fetcher, Administrator, &url).await && calls(UpstreamRequest::read(&url)).await);
     let recent = fetcher.document_for(Administrator, url.clone(), Duration::ZERO).await;
-    assert!(matches!(recent, Worked::Fetched { text: None, is_fresh: true, .. }));
+    assert!(matches!(recent, WorkResult::Fetched { text: None, is_fresh: true, .. }));
     assert!(fetches(&fetcher, Administrator, &url).await);
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert!(!calls(Call { anew: true, ..Call::read(&url) }).await);
-    assert!(!calls(Call { accepts_stale: false, ..Call::read(&url) }).await);
-    assert!(calls(Call::read(&url)).await);
+    assert!(!calls(UpstreamRequest { anew: true, ..UpstreamRequest::read(&url) }).await);
+    assert!(!calls(UpstreamRequest { accepts_stale: false, ..UpstreamRequest::read(&url) }).await);
+    assert!(calls(UpstreamRequest::read(&url)).await);
 }
 
 #[tokio::test]
@@ -152,7 +152,7 @@ async fn plain_requests_use_the_proxy_for_their_scheme_unless_excepted() {
 
 #[tokio::test]
 async fn https_requests_are_tunneled_and_the_guard_still_applies() {
-    let world = World::start().await;
+    let world = TestNode::start().await;
     let (ca, port) = (world.ca(), world.node.address.port());
     let proxy = Recorder::start(200, Some(world.node.address)).await;
     let through =
@@ -188,7 +188,8 @@ async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
         ("SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET", "secret"),
         ("ALL_PROXY", &*proxy.as_proxy()),
     ];
-    let (world, peer) = (World::of(crate::common::directory(), &environment).await, World::member().await);
+    let (world, peer) =
+        (TestNode::start_in(crate::common::directory(), &environment).await, TestNode::member().await);
     world.get("/ui/upstream/work?to=/ui/account").await.expect(400);
     assert_eq!((proxy.take().len(), provider.take().len()), (1, 0));
 
@@ -202,13 +203,13 @@ async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(crate::common::PATIENCE, replicated).await.expect("the change reaches the peer");
+    tokio::time::timeout(crate::common::TEST_TIMEOUT, replicated).await.expect("the change reaches the peer");
     assert_eq!(proxy.take(), [""; 0]);
 }
 
 #[tokio::test]
 async fn failed_handshakes_with_servers_and_proxies_name_the_remedy() {
-    let (world, other) = (World::start().await, crate::common::directory());
+    let (world, other) = (TestNode::start().await, crate::common::directory());
     let ca = other.path().join("node/tls/ca.pem");
     let plain = responding("HTTP/1.1 400 Bad Request\r\n\r\n".to_owned()).await;
     let closing = responding(String::new()).await;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use symbolon_server::setup::own_command::Deployment;
+use symbolon_server::setup::deployment::Deployment;
 
 #[test]
 fn a_command_reaches_the_node_however_it_was_installed() {

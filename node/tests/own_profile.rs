@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{World, directory};
+use crate::common::{TestNode, directory};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 const EMAIL: &str = "/ui/account/email";
 
-async fn stored(world: &World) -> Value {
+async fn stored(world: &TestNode) -> Value {
     let bob = world.json("GET", "/api/admin/users/bob", None).await.expect(200).json();
     json!([bob["email"], bob["email_verified"]])
 }
@@ -20,7 +20,7 @@ async fn address_changes_only_by_posting_the_mailed_link() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", "login@example.org")];
-    let world = World::of(dir, &[OPTIONS, mail].concat()).await;
+    let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
     world.login("alice", "alice123").await.expect(200);
     let profile = json!({ "email": "old@example.org", "email_verified": true });
     world.json("PATCH", "/api/admin/users/bob", Some(profile)).await.expect(204);
@@ -53,7 +53,7 @@ async fn address_changes_only_by_posting_the_mailed_link() {
 
 #[tokio::test]
 async fn display_name_needs_no_mail_server_and_adds_no_one_to_a_group_unchecked() {
-    let world = World::of(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     alice.password("alice").await;
     bob.password("bob").await;

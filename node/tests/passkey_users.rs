@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use crate::common::browser::{Browser, html};
-use crate::common::{World, directory};
-use crate::factors::turn_on;
+use crate::common::{TestNode, directory};
+use crate::factors::enroll_totp;
 use crate::link_journeys::request;
 use crate::shared_browser::{OPTIONS, create_passkey, invite, open, world};
 use crate::software_key::SoftwareKey;
@@ -37,7 +37,7 @@ async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
     bob.post("/ui/account/recovery-codes", &[]).await.expect(200);
 
     let moved = [OPTIONS[0], ("SYMBOLON_CLUSTER__ISSUER", "https://new.example")];
-    let world = World::of(world.stop().await, &moved).await;
+    let world = TestNode::start_in(world.stop().await, &moved).await;
     let mut bob = Browser::new(&world);
     let redirect = bob.password("bob").await.expect(303);
     let page = html(&bob.get(redirect.header("location")).await.expect(200));
@@ -54,7 +54,8 @@ async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
 #[tokio::test]
 async fn other_sessions_end_only_with_changes_that_announce_it() {
     let (before, after) = ("signs out your other sessions", "other sessions were signed out");
-    let world = World::of(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
+    let world =
+        TestNode::start_in(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
     let (mut own, mut other) = (Browser::new(&world), Browser::new(&world));
     own.password("bob").await.expect(200);
     other.password("bob").await.expect(200);
@@ -64,7 +65,7 @@ async fn other_sessions_end_only_with_changes_that_announce_it() {
 
     let set_up = html(&own.post("/ui/account/authenticator", &[]).await.expect(200));
     assert!(set_up.contains(before) && set_up.contains("otpauth://totp/Acme%20Staff:bob?"), "{set_up}");
-    turn_on(&mut own).await;
+    enroll_totp(&mut own).await;
     other.get("/ui/account").await.expect(303);
     for done in ["password", "app", "second-step", "passkey-removed", "account-removed"] {
         let page = html(&own.get(&format!("/ui/account?done={done}")).await.expect(200));

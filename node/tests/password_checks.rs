@@ -2,18 +2,18 @@
 
 use serde_json::{Value, json};
 
-use crate::common::World;
+use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
 use crate::shared_browser::{invite, open, world};
 
 const WEAK: [&str; 3] = ["password1234", "torvund-2026!", "abababababab"];
 const STRONG: &str = "kettle orbit mango";
 
-async fn set_policy(world: &World, values: Value) {
+async fn set_policy(world: &TestNode, values: Value) {
     world.json("PUT", "/api/admin/settings/policies", Some(json!({ "values": values }))).await.expect(200);
 }
 
-async fn assign(world: &World, password: &str, status: u16) -> Value {
+async fn assign(world: &TestNode, password: &str, status: u16) -> Value {
     let body = json!({ "password": password });
     world.json("PATCH", "/api/admin/users/torvund?wait=0", Some(body)).await.expect(status).json()
 }

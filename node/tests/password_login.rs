@@ -3,17 +3,17 @@
 use serde_json::{Value, json};
 use symbolon_core::oauth::MAX_TOKEN_BYTES;
 
-use crate::common::{self, World, directory};
+use crate::common::{self, TestNode, directory};
 
 /// A node that gives tokens for passwords. alice may write, and she is logged in as an administrator.
-async fn world() -> World {
+async fn world() -> TestNode {
     let plain = ("SYMBOLON_HTTP__PLAIN", "true");
-    let world = World::of(directory(), &[plain]).await;
+    let world = TestNode::start_in(directory(), &[plain]).await;
     world.login("alice", "alice123").await.expect(200);
     let profile = json!({ "client_name": "direct", "token_endpoint_auth_method": "none", "scope": "openid" });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     let id = created["client_id"].as_str().expect("an id").to_owned();
-    let world = World::of(world.stop().await, &[plain, ("SYMBOLON_TOKENS__PASSWORD_LOGIN", &id)]).await;
+    let world = TestNode::start_in(world.stop().await, &[plain, ("SYMBOLON_TOKENS__PASSWORD_LOGIN", &id)]).await;
     world.login("alice", "alice123").await.expect(200);
     let claims = json!({ "claims": { "role": ["reader", "writer"], "team": ["blue"] } });
     let edited = world.json("PATCH", "/api/admin/users/alice", Some(claims)).await;
@@ -21,14 +21,14 @@ async fn world() -> World {
     world
 }
 
-async fn log_in(world: &World, password: &str, more: Value) -> common::Answer {
+async fn log_in(world: &TestNode, password: &str, more: Value) -> common::TestResponse {
     let mut body = json!({ "username": "alice", "password": password });
     body.as_object_mut().expect("an object").extend(more.as_object().expect("an object").clone());
     world.json("POST", "/api/login", Some(body)).await
 }
 
 /// The claims of the token in an answer.
-fn claims(answer: &common::Answer) -> Value {
+fn claims(answer: &common::TestResponse) -> Value {
     use base64::Engine;
     let token = answer.json()["token"].as_str().expect("a token").to_owned();
     assert!(token.len() <= MAX_TOKEN_BYTES);
@@ -38,8 +38,8 @@ fn claims(answer: &common::Answer) -> Value {
 }
 
 #[tokio::test]
-async fn nobody_can_try_a_password_while_it_is_off() {
-    let world = World::plain().await;
+async fn disabled_password_login_checks_no_password() {
+    let world = TestNode::plain().await;
     for password in ["alice123", "wrong"] {
         let answer = log_in(&world, password, json!({})).await.error(404, "off");
         assert!(answer.json()["message"].as_str().is_some_and(|why| why.contains("tokens.password_login")));
@@ -48,7 +48,7 @@ async fn nobody_can_try_a_password_while_it_is_off() {
 }
 
 #[tokio::test]
-async fn a_password_gives_a_token_with_the_claims_that_are_wanted() {
+async fn password_login_issues_a_token_with_the_requested_claims() {
     let world = world().await;
     let all = log_in(&world, "alice123", json!({})).await.expect(200);
     assert_eq!((all.json()["username"].as_str(), all.header("cache-control")), (Some("alice"), "no-store"));
@@ -80,7 +80,7 @@ async fn a_password_gives_a_token_with_the_claims_that_are_wanted() {
 }
 
 #[tokio::test]
-async fn who_is_shut_out_gets_no_token_and_no_next_one() {
+async fn blocked_user_can_neither_log_in_nor_refresh() {
     let world = world().await;
     let add = json!({ "username": "eva", "password": "correct horse battery" });
     assert!(world.json("POST", "/api/admin/users", Some(add.clone())).await.status < 300);

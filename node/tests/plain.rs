@@ -3,18 +3,18 @@
 
 mod common;
 
-use common::{World, symbolon};
+use common::{TestNode, symbolon};
 use serde_json::Value;
 use symbolon_core::oauth::grants;
-use symbolon_core::state::Kind;
+use symbolon_core::state::CollectionInfo;
 
 #[tokio::test]
 async fn every_plain_collection_has_its_routes_and_its_command() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let help = symbolon(&["--help"]);
     let help = String::from_utf8_lossy(&help.stdout);
-    for (kind, plain) in Kind::plain() {
+    for (kind, plain) in CollectionInfo::plain() {
         let (all, one) = (format!("/api/admin/{}", kind.name), format!("/api/admin/{}/one", kind.name));
         let sample = (plain.sample)(1);
         let put = world.json("PUT", &one, Some(sample.clone())).await.expect(200).json();
@@ -32,7 +32,7 @@ async fn every_plain_collection_has_its_routes_and_its_command() {
 
 #[tokio::test]
 async fn every_grant_is_in_the_metadata() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let metadata = world.get("/.well-known/oauth-authorization-server").await.expect(200).json();
     let told = metadata["grant_types_supported"].as_array().expect("a list").clone();
     assert!(grants::ALL.iter().all(|grant| told.contains(&grant.name.into())), "{metadata}");

@@ -1,4 +1,4 @@
-//! Pods of Kubernetes join by a token of their service account. A small server stands in for the Kubernetes API.
+//! Kubernetes pods join with a service account token. A mock server replaces the Kubernetes API.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -12,12 +12,12 @@ use axum::{Json, Router};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use symbolon_server::cluster::join::join;
-use symbolon_server::cluster::kubernetes::Interface;
+use symbolon_server::cluster::kubernetes::KubernetesClient;
 use symbolon_server::net::client::Client;
-use symbolon_server::runtime::ports::{Pods, Ports};
+use symbolon_server::runtime::ports::{PodVerifier, Ports};
 use tempfile::TempDir;
 
-use crate::common::{Gate, PATIENCE, Process, World, at, directory, free_address, settings};
+use crate::common::{Process, TEST_TIMEOUT, TestNode, WriteGate, at, directory, free_address, settings};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 
@@ -38,14 +38,14 @@ async fn review(headers: HeaderMap, Json(asked): Json<Value>) -> Json<Value> {
     Json(json!({ "kind": "TokenReview", "status": status }))
 }
 
-async fn interface(dir: &TempDir) -> Interface {
+async fn mock_api(dir: &TempDir) -> KubernetesClient {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let origin = format!("http://{}", listener.local_addr().expect("bound"));
     let router = Router::new().route("/apis/authentication.k8s.io/v1/tokenreviews", post(review));
     tokio::spawn(async move { axum::serve(listener, router).await });
     write_secret(&dir.path().join("token"), "token-of-the-member\n");
     std::fs::copy(dir.path().join("node/tls/ca.pem"), dir.path().join("ca.crt")).expect("our directory");
-    Interface { account: "auth/symbolon".into(), origin, files: dir.path().to_owned() }
+    KubernetesClient { account: "auth/symbolon".into(), origin, files: dir.path().to_owned() }
 }
 
 fn write_secret(path: &Path, text: &str) {
@@ -54,27 +54,28 @@ fn write_secret(path: &Path, text: &str) {
 }
 
 /// A member that lets pods join, if `with_pods` gives it a Kubernetes API.
-async fn member(with_pods: bool) -> World {
+async fn member(with_pods: bool) -> TestNode {
     member_at(&free_address().to_string(), with_pods, "permissive").await
 }
 
-async fn member_at(listen: &str, with_pods: bool, link_mode: &str) -> World {
+async fn member_at(listen: &str, with_pods: bool, link_mode: &str) -> TestNode {
     let dir = directory();
-    let interface = interface(&dir).await;
+    let interface = mock_api(&dir).await;
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_HTTP__LISTEN", listen),
         ("SYMBOLON_LINK__SECRET", SECRET),
         ("SYMBOLON_LINK__MODE", link_mode),
     ];
-    let pods = with_pods.then(|| Arc::new(Arc::new(interface)) as Arc<dyn Pods>);
-    let world = World::begin_on(dir, &environment, Gate::default(), |ports: &mut Ports| ports.pods = pods).await;
+    let pods = with_pods.then(|| Arc::new(Arc::new(interface)) as Arc<dyn PodVerifier>);
+    let world =
+        TestNode::spawn_with(dir, &environment, WriteGate::default(), |ports: &mut Ports| ports.pods = pods).await;
     world.ready().await;
     world
 }
 
 /// A new pod with this token asks to join.
-async fn comes(member: &World, token: &str, secret: &[(&str, &str)]) -> Result<(), String> {
+async fn join_with_token(member: &TestNode, token: &str, secret: &[(&str, &str)]) -> Result<(), String> {
     let (dir, listen) = (directory(), free_address().to_string());
     let file = at(dir.path(), "token");
     write_secret(Path::new(&file), token);
@@ -94,17 +95,17 @@ async fn a_pod_joins_by_a_token_of_its_account() {
     let member = member(true).await;
     let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
     for token in ["of another account", "for the interface", "expired"] {
-        let refused = comes(&member, token, &knows).await.expect_err(token);
+        let refused = join_with_token(&member, token, &knows).await.expect_err(token);
         assert!(refused.contains("token was rejected"), "{token}: {refused}");
     }
-    let refused = comes(&member, "right", &[]).await.expect_err("it knows no secret");
+    let refused = join_with_token(&member, "right", &[]).await.expect_err("it knows no secret");
     assert!(refused.contains("link.secret_file"), "{refused}");
     let other = [("SYMBOLON_LINK__SECRET", "YW5vdGhlciBzZWNyZXQgb2YgdGhpcnR5LXR3byBieXRlcw"), knows[1]];
-    comes(&member, "right", &other).await.expect_err("it knows another secret");
+    join_with_token(&member, "right", &other).await.expect_err("it knows another secret");
     // An attacker who intercepted a valid token cannot prove the link secret.
     let overheard = Some(json!({ "token": "right" }));
     member.json("POST", "/api/gossip/pod", overheard).await.error(403, "not_admitted");
-    comes(&member, " right\n", &knows).await.expect("it joins");
+    join_with_token(&member, " right\n", &knows).await.expect("it joins");
 
     member.login("alice", "alice123").await.expect(200);
     let members = member.json("GET", "/api/admin/members", None).await.expect(200).json();
@@ -118,10 +119,10 @@ async fn a_pod_joins_by_a_token_of_its_account() {
 }
 
 #[tokio::test]
-async fn where_no_account_is_named_no_pod_joins() {
+async fn no_pod_joins_without_a_configured_service_account() {
     let member = member(false).await;
     let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
-    let refused = comes(&member, "right", &knows).await.expect_err("pods are off");
+    let refused = join_with_token(&member, "right", &knows).await.expect_err("pods are off");
     assert!(refused.contains("kubernetes.account"), "{refused}");
     member.stop().await;
 }
@@ -156,7 +157,7 @@ impl Pod {
     }
 
     /// Waits until the pod is not ready for this reason or, without one, until it is ready.
-    async fn reports(&self, reason: Option<&str>) {
+    async fn wait_for_readiness(&self, reason: Option<&str>) {
         until(&format!("/readyz reports {reason:?}"), async || {
             get(&self.health, "/readyz").await.is_some_and(|(status, body)| {
                 (status == 200, body["reasons"][0]["name"].as_str()) == (reason.is_none(), reason)
@@ -167,7 +168,7 @@ impl Pod {
 }
 
 async fn get(origin: &str, path: &str) -> Option<(u16, Value)> {
-    let response = Client::of_anybody().expect("a client").ask(origin, ("GET", path), None, None).await.ok()?;
+    let response = Client::insecure().expect("a client").ask(origin, ("GET", path), None, None).await.ok()?;
     Some((response.status, response.body))
 }
 
@@ -177,7 +178,7 @@ async fn until(what: &str, is_met: impl AsyncFn() -> bool) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.expect(what);
+    tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect(what);
 }
 
 #[tokio::test]
@@ -185,9 +186,9 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
     let service = free_address().to_string();
     let first = Pod::start("id-0", &service, "right");
     let (second, mut tenth) = (Pod::start("id-1", &service, "expired"), Pod::start("id-10", &service, "right"));
-    first.reports(Some("not_set_up")).await;
+    first.wait_for_readiness(Some("not_set_up")).await;
     for pod in [&second, &tenth] {
-        pod.reports(Some("waiting_to_join")).await;
+        pod.wait_for_readiness(Some("waiting_to_join")).await;
         assert_eq!(get(&pod.health, "/livez").await.map(|(status, _)| status), Some(200));
         assert!(get(&pod.origin, "/ui/setup").await.is_none(), "only the first pod offers setup");
         assert!(!pod.dir.path().join("node/identity.key").exists());
@@ -197,7 +198,7 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
 
     // The first pod closes its setup page, which could otherwise create a second cluster.
     let member = member_at(&service, true, "required").await;
-    first.reports(None).await;
+    first.wait_for_readiness(None).await;
     assert!(!first.dir.path().join("node/setup.key").exists());
 
     // A pod that is refused keeps trying.
@@ -208,9 +209,9 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
         audit_log().await["lines"].as_array().is_some_and(|lines| lines.iter().any(is_refusal))
     })
     .await;
-    second.reports(Some("waiting_to_join")).await;
+    second.wait_for_readiness(Some("waiting_to_join")).await;
     write_secret(&second.dir.path().join("token"), "right");
-    second.reports(None).await;
+    second.wait_for_readiness(None).await;
     let members = member.json("GET", "/api/admin/members", None).await.expect(200).json();
     assert_eq!(members["members"].as_array().map(Vec::len), Some(3), "{members}");
     member.stop().await;

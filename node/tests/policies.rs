@@ -5,30 +5,30 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::SetPolicies;
-use symbolon_core::ask::Actor;
 use symbolon_core::login::totp;
+use symbolon_core::request::Actor;
 use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, html, value};
-use crate::common::{Answer, World, directory};
+use crate::common::{TestNode, TestResponse, directory};
 use crate::link_journeys::request;
 use crate::shared_browser::{NEW_PASSWORD, OPTIONS, create_passkey, invite, link, open, world};
 use crate::software_key::SoftwareKey;
 
-async fn set(world: &World, values: Value, author: Option<&str>) {
+async fn set(world: &TestNode, values: Value, author: Option<&str>) {
     let question = SetPolicies { values, replaces: true, author: author.map(str::to_owned) };
     world.node.handle.ask(Actor::Operator, question, None).await.expect("a running node").0.expect("valid policies");
 }
 
 /// Requires two factors of the group `guarded`, and adds a user to it.
-async fn guard(world: &World, user: &str, grace_days: u32) {
+async fn guard(world: &TestNode, user: &str, grace_days: u32) {
     world.json("PUT", "/api/admin/groups/guarded", Some(json!({}))).await;
     world.json("PUT", &format!("/api/admin/users/{user}/groups/guarded"), None).await.expect(204);
     set(world, json!({ "two_factor_groups": ["guarded"], "two_factor_grace_days": grace_days }), None).await;
 }
 
 /// Follows redirects to the enrolment page.
-async fn follow(browser: &mut Browser<'_>, mut answer: Answer) -> Answer {
+async fn follow(browser: &mut Browser<'_>, mut answer: TestResponse) -> TestResponse {
     let mut address = String::new();
     while answer.status == 303 {
         address = answer.header("location").to_owned();
@@ -38,14 +38,14 @@ async fn follow(browser: &mut Browser<'_>, mut answer: Answer) -> Answer {
     answer
 }
 
-async fn enrolment_page(browser: &mut Browser<'_>, user: &str) -> Answer {
+async fn enrolment_page(browser: &mut Browser<'_>, user: &str) -> TestResponse {
     let first = browser.password(user).await.expect(303);
     follow(browser, first).await
 }
 
 /// Sets up an authenticator app from the enrolment page, and returns the address at which the user continues.
 #[allow(clippy::disallowed_methods, reason = "an authenticator app has its own clock")]
-async fn enrol(browser: &mut Browser<'_>, page: &Answer) -> String {
+async fn enrol(browser: &mut Browser<'_>, page: &TestResponse) -> String {
     let request = value(&html(page), "request").replace("&#38;", "&");
     let page = html(&browser.post("/ui/sign-in/enroll/authenticator", &[("request", &request)]).await.expect(200));
     let key = page.split("<code>").nth(1).and_then(|rest| rest.split('<').next()).expect("the key");
@@ -61,7 +61,7 @@ async fn enrol(browser: &mut Browser<'_>, page: &Answer) -> String {
     next.expect("a link").replace("&#38;", "&")
 }
 
-async fn add_notes(world: &World) {
+async fn add_notes(world: &TestNode) {
     let app =
         json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": ["https://notes.example/back"] });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
@@ -168,8 +168,11 @@ async fn link_from_a_help_desk_token_permits_no_enrolment_even_if_an_administrat
 
 #[tokio::test]
 async fn configuration_requires_two_factors_without_a_cluster_policy() {
-    let world =
-        World::of(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")]).await;
+    let world = TestNode::start_in(
+        directory(),
+        &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")],
+    )
+    .await;
     world.login("alice", "alice123").await.error(403, "enrollment_required");
     world.login("bob", "alice123").await.expect(200);
     enrolment_page(&mut Browser::new(&world), "alice").await.expect(200);
@@ -193,7 +196,7 @@ async fn prompt_login_offers_only_the_passkey_to_a_passkey_only_user() {
 #[tokio::test]
 async fn settings_api_tests_saves_and_deletes_the_policies() {
     let file = ("SYMBOLON_POLICIES__MIN_PASSWORD_LENGTH", "20");
-    let world = World::of(directory(), &[OPTIONS[0], OPTIONS[1], file]).await;
+    let world = TestNode::start_in(directory(), &[OPTIONS[0], OPTIONS[1], file]).await;
     world.login("alice", "alice123").await.expect(200);
     let (path, body) = ("/api/admin/settings/policies", json!({ "values": { "two_factor_groups": ["staff"] } }));
     let tested = world.json("POST", &format!("{path}/test"), Some(body.clone())).await.expect(200).json();

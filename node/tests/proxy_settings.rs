@@ -2,12 +2,12 @@
 
 use serde_json::{Map, Value, json};
 use symbolon_core::config::{MAX_PUBLIC_PATH_BYTES, MAX_PUBLIC_PATHS};
-use symbolon_core::state::{AppProtocol, Client, Member};
+use symbolon_core::state::{AppProtocol, Client, CollectionValue};
 use symbolon_server::i18n::recognize;
 use symbolon_server::recipes::protocols::{Connection, NewApp, ProtocolSetup, setup};
 use symbolon_server::recipes::{FilledSetting, Values};
 
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 
 const FORMATS: [&str; 5] = ["traefik", "caddy", "nginx", "haproxy", "envoy"];
 const CA: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
@@ -306,18 +306,18 @@ fn every_recipe_is_valid_translated_and_in_the_manual() {
 
 #[test]
 fn the_command_prints_the_stored_upstream_and_public_paths() {
-    let node = Solo::with_usable_issuer();
+    let node = SingleNode::with_usable_issuer();
     let upstream = "upstream_url=http://music:4533";
-    node.tells(&["app", "add", "navidrome", "https://music.example.org", upstream], "");
+    node.run_json(&["app", "add", "navidrome", "https://music.example.org", upstream], "");
     let printed =
-        |format: &str| node.tells(&["app", "settings", "navidrome", "--as", format], "")["settings"].to_string();
+        |format: &str| node.run_json(&["app", "settings", "navidrome", "--as", format], "")["settings"].to_string();
     let before = printed("nginx");
     for expected in
         ["http://music:4533", "/share/", "https://music.example.org/.symbolon/logout", "BEGIN CERTIFICATE"]
     {
         assert!(before.contains(expected), "{expected}: {before}");
     }
-    assert!(node.refuses(&["app", "set", "navidrome", "public_paths=/a;b"]).contains("public_paths"));
-    node.tells(&["app", "set", "navidrome", "public_paths="], "");
+    assert!(node.run_failing(&["app", "set", "navidrome", "public_paths=/a;b"]).contains("public_paths"));
+    node.run_json(&["app", "set", "navidrome", "public_paths="], "");
     assert!(!printed("nginx").contains("/share/"));
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, World, at, directory, free_address, settings, symbolon};
+use crate::common::{self, TestNode, at, directory, free_address, settings, symbolon};
 
 /// The text of an element with commands, as a browser copies it.
 fn commands(page: &str) -> String {
@@ -21,7 +21,7 @@ async fn the_commands_change_the_file_of_a_node() {
         let text = std::fs::read_to_string(&config).expect("init wrote it");
         std::fs::write(&config, text.replace("[cluster]\n", &format!("[cluster]\n{line}"))).expect("our directory");
         let address = ("SYMBOLON_HTTP__ADDRESS", ISSUER);
-        let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), address]).await;
+        let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), address]).await;
         let mut alice = Browser::new(&world);
         alice.password("alice").await;
         let page = html(&alice.get("/ui/advanced").await.expect(200));
@@ -45,7 +45,7 @@ async fn each_node_says_where_its_address_is_set() {
         let listen = free_address().to_string();
         let settings =
             [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__LISTEN", &*listen), ("SYMBOLON_ISSUER", issuer)];
-        let world = World::of(directory(), &settings).await;
+        let world = TestNode::start_in(directory(), &settings).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
@@ -63,7 +63,7 @@ async fn each_node_says_where_its_address_is_set() {
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
         }
     };
-    let page = tokio::time::timeout(common::PATIENCE, told).await.expect("the other node tells");
+    let page = tokio::time::timeout(common::TEST_TIMEOUT, told).await.expect("the other node tells");
     assert!(page.contains("The nodes have different issuer URLs"), "{page}");
     assert_eq!(page.matches("Environment variable SYMBOLON_ISSUER").count(), 2, "{page}");
     assert_eq!(commands(&page), "SYMBOLON_ISSUER=https://login.example.org/a");

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
-use symbolon_server::recipes::{Demotion, Filling, Recipe, Values, all, docs, known, read, registrations, values};
+use symbolon_server::recipes::{
+    Demotion, Recipe, RenderContext, Values, all, docs, known, read, registrations, values,
+};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, directory};
 
 const HTTPS: &str = "https://app.example";
 const HTTP: &str = "http://app.example:8080";
@@ -30,14 +32,14 @@ fn values_at(name: &str, address: &str) -> Values {
     });
     let mut all = values::common(&metadata, None, &[address.to_owned()]);
     all.extend(recipe(name).ask.iter().filter_map(|(name, ask)| Some((name.clone(), ask.example.clone()?))));
-    all.extend(recipe(name).usual());
-    all.extend(values::shown_once(recipe(name), name));
+    all.extend(recipe(name).default_values());
+    all.extend(values::redacted_values(recipe(name), name));
     all
 }
 
 /// An app's default settings as text, with each form field as `LABEL=VALUE`.
 fn settings(name: &str, address: &str) -> String {
-    let filling = Filling { values: values_at(name, address), ..Filling::default() };
+    let filling = RenderContext { values: values_at(name, address), ..RenderContext::default() };
     let mut text = String::new();
     for setting in recipe(name).settings(&filling).expect("every placeholder has a value") {
         text += &setting.text;
@@ -79,11 +81,11 @@ fn demotion_and_default_access_match_the_app() {
     ] {
         let recipe = recipe(name);
         assert_eq!(
-            (recipe.demotion, json!(recipe.admitted_groups(&recipe.usual()))),
+            (recipe.demotion, json!(recipe.admitted_groups(&recipe.default_values()))),
             (Some(demotion), groups),
             "{name}"
         );
-        assert!(recipe.notes(&recipe.usual()).contains(&recipe.demotion_note), "{name}");
+        assert!(recipe.notes(&recipe.default_values()).contains(&recipe.demotion_note), "{name}");
     }
 }
 
@@ -189,10 +191,10 @@ fn life_cycle_fields_are_optional_in_recipe_files_and_checked() {
 
 #[test]
 fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
-    let node = Solo::start("");
+    let node = SingleNode::start("");
     let rule_of = |id: &str, fields: &[&str]| {
-        node.tells(&[&["app", "add", id, HTTPS], fields].concat(), "");
-        node.tells(&["app", "show", id], "")["for"].clone()
+        node.run_json(&[&["app", "add", id, HTTPS], fields].concat(), "");
+        node.run_json(&["app", "show", id], "")["for"].clone()
     };
     for (id, fields, rule) in [
         ("mealie", &[][..], json!(["mealie-admins", "mealie-users"])),
@@ -204,34 +206,34 @@ fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
     ] {
         assert_eq!(rule_of(id, fields), rule, "{id}");
     }
-    node.tells(&["app", "delete", "given"], "");
+    node.run_json(&["app", "delete", "given"], "");
     assert_eq!(rule_of("given", &["recipe=mealie"]), json!(["it"]));
 
-    node.tells(&["user", "add", "eva", "--no-password"], "");
+    node.run_json(&["user", "add", "eva", "--no-password"], "");
     let why = |app: &str| {
-        let output = node.runs(&["why", "eva", app], "");
+        let output = node.run(&["why", "eva", app], "");
         (output.status.code(), String::from_utf8_lossy(&output.stdout).contains("mealie-users"))
     };
     assert_eq!([why("mealie"), why("open")], [(Some(4), true), (Some(0), true)]);
-    node.tells(&["group", "add-member", "mealie-users", "eva"], "");
+    node.run_json(&["group", "add-member", "mealie-users", "eva"], "");
     assert_eq!([why("mealie"), why("open")], [(Some(0), false); 2]);
-    assert_eq!(node.tells(&["recipe", "show", "immich"], "")["demotion"], "access-rule");
-    assert_eq!(node.tells(&["recipe", "show", "freshrss"], "")["source_read"], recipe("freshrss").source);
+    assert_eq!(node.run_json(&["recipe", "show", "immich"], "")["demotion"], "access-rule");
+    assert_eq!(node.run_json(&["recipe", "show", "freshrss"], "")["source_read"], recipe("freshrss").source);
 }
 
 #[test]
 fn app_add_names_users_whose_address_is_not_verified() {
-    let node = Solo::start("");
+    let node = SingleNode::start("");
     for fields in [
         &["unset", "email=unset@example.org"][..],
         &["revoked", "email=revoked@example.org", "email_verified=false"],
         &["trusted", "email=trusted@example.org", "email_verified=true"],
         &["without"],
     ] {
-        node.tells(&[&["user", "add", "--no-password"], fields].concat(), "");
+        node.run_json(&[&["user", "add", "--no-password"], fields].concat(), "");
     }
     let named = |app: &str, id: &str| {
-        let output = node.runs(&["app", "add", id, HTTPS, &format!("recipe={app}")], "");
+        let output = node.run(&["app", "add", id, HTTPS, &format!("recipe={app}")], "");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         let warning = printed.lines().find(|line| line.ends_with("email_verified=true")).unwrap_or_default();
@@ -244,19 +246,19 @@ fn app_add_names_users_whose_address_is_not_verified() {
         assert_eq!(named(app, app), ["unset", "revoked"], "{app}");
     }
     assert!(named("linkding", "linkding").is_empty());
-    node.tells(&["user", "set", "revoked", "email_verified=true"], "");
+    node.run_json(&["user", "set", "revoked", "email_verified=true"], "");
     assert_eq!(named("vaultwarden", "again"), ["unset"]);
 }
 
 /// A node whose pages browsers find at [`ISSUER`], with an API session of an administrator.
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn signed_in<'a>(world: &'a World, user: &str) -> Browser<'a> {
+async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser

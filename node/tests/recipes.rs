@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use symbolon_server::recipes::quote::{Syntax, Within};
-use symbolon_server::recipes::{Filling, Recipe, When, all, docs, read, registrations, wanted};
+use symbolon_server::recipes::quote::{QuoteContext, Syntax};
+use symbolon_server::recipes::{Recipe, RenderContext, SettingCondition, all, connect, docs, read, registrations};
 
 use crate::common;
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 
 /// Values for everything that a recipe may name.
 fn values(recipe: &Recipe) -> BTreeMap<String, String> {
@@ -61,7 +61,8 @@ fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
         let values = values(&recipe);
         let ways = recipe.ways().into_iter().map(|way| Some(way.to_owned())).chain([None]);
         for way in ways {
-            let filling = Filling { values: values.clone(), way, has_private_ca: true, ..Filling::default() };
+            let filling =
+                RenderContext { values: values.clone(), way, has_private_ca: true, ..RenderContext::default() };
             let filled = recipe.settings(&filling).unwrap_or_else(|problem| panic!("{name}: {problem}"));
             let is_whole = filled.iter().all(|filled| !filled.text.contains("<<") && !filled.place.contains("<<"));
             assert!(is_whole && !filled.is_empty(), "{name}: {filled:?}");
@@ -73,15 +74,15 @@ fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
 }
 
 #[test]
-fn a_private_authority_is_told_in_each_way_and_before_it_is_needed() {
+fn private_ca_instructions_appear_in_every_format_before_they_are_needed() {
     for (name, recipe) in all() {
         let values = values(&recipe);
         let filled = |way: Option<&str>, has_private_ca| {
             let way = way.map(str::to_owned);
-            let filling = Filling { values: values.clone(), way, has_private_ca, ..Filling::default() };
+            let filling = RenderContext { values: values.clone(), way, has_private_ca, ..RenderContext::default() };
             recipe.settings(&filling).expect("each value has a name")
         };
-        if !recipe.setting.iter().any(|setting| setting.when == When::PrivateCa) {
+        if !recipe.setting.iter().any(|setting| setting.when == SettingCondition::PrivateCa) {
             continue;
         }
         for way in recipe.ways().into_iter().map(Some).chain([None]) {
@@ -107,20 +108,20 @@ fn a_private_authority_is_told_in_each_way_and_before_it_is_needed() {
 }
 
 #[test]
-fn commands_on_the_page_of_apps_are_whole() {
+fn documented_app_commands_are_complete() {
     let page = docs::markdown();
     assert!(!page.contains("<<") && !page.contains("=…\n"), "a value is missing");
     assert!(page.contains("symbolon app add tailscale email=you@example.org\n"));
 }
 
 #[test]
-fn the_page_of_apps_is_what_the_recipes_say() {
+fn apps_page_matches_the_recipes() {
     let page = include_str!("../../docs/integrate/apps.md");
     assert!(page == docs::markdown(), "run: cargo run -p symbolon-node -- recipe docs > docs/integrate/apps.md");
 }
 
 #[test]
-fn mistakes_are_told_by_line() {
+fn recipe_errors_name_their_line() {
     let good = "title = \"A\"\nabout = \"a\"\nguide = []\nread = 2026-12-23\n\n[[client]]\nredirect_uris = [\"/\"]\n\n\
                 [[setting]]\nwhere = \"a\"\ntext = \"<<id>>\"\n";
     assert!(read(good).is_ok(), "{:?}", read(good).err());
@@ -140,7 +141,7 @@ fn mistakes_are_told_by_line() {
 }
 
 #[test]
-fn values_are_quoted_as_their_syntax_wants_them() {
+fn values_are_quoted_for_their_syntax() {
     let cases = [
         (Syntax::Sh, "x --name ", "it's $HOME", r"'it'\''s $HOME'"),
         (Syntax::Sh, "x --name '", "it's", r"it'\''s"),
@@ -164,16 +165,16 @@ fn values_are_quoted_as_their_syntax_wants_them() {
         (Syntax::Text, "name: ", "a\"'b", "a\"'b"),
     ];
     for (syntax, line, value, expected) in cases {
-        assert_eq!(syntax.quote(value, Within::after(line)), expected, "{syntax:?} {line}{value}");
+        assert_eq!(syntax.quote(value, QuoteContext::after(line)), expected, "{syntax:?} {line}{value}");
     }
 }
 
 #[test]
 fn an_app_is_connected_by_one_command() {
-    let node = Solo::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
-    let said = node.refuses(&["app", "add", "grafana"]);
+    let node = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let said = node.run_failing(&["app", "add", "grafana"]);
     assert!(said.contains("symbolon app add grafana https://"), "{said}");
-    let added = node.tells(&["app", "add", "grafana", "grafana.example.org/", "admin=it"], "");
+    let added = node.run_json(&["app", "add", "grafana", "grafana.example.org/", "admin=it"], "");
     let secret = added["client_secret"].as_str().expect("it is shown this once");
     assert_eq!(added["start"], "https://grafana.example.org/login/generic_oauth");
     let text = added["settings"][0]["text"].as_str().expect("lines");
@@ -186,25 +187,25 @@ fn an_app_is_connected_by_one_command() {
         assert!(text.contains(line), "{line}: {text}");
     }
     assert!(text.len() > 100 && added["settings"][1]["text"].is_string(), "the authority of init is a private one");
-    let profile = node.tells(&["app", "show", "grafana"], "");
+    let profile = node.run_json(&["app", "show", "grafana"], "");
     assert_eq!(profile["redirect_uris"], json!(["https://grafana.example.org/login/generic_oauth"]));
     assert_eq!(
         (&profile["id_token_claims"], &profile["token_groups"]),
         (&json!(true), &json!(["it", "grafana-editors"]))
     );
-    assert_eq!(node.tells(&["group", "show", "it"], "")["name"], "it", "it was made");
+    assert_eq!(node.run_json(&["group", "show", "it"], "")["name"], "it", "it was made");
 
-    let again = node.tells(&["app", "settings", "grafana", "--as", "compose"], "");
+    let again = node.run_json(&["app", "settings", "grafana", "--as", "compose"], "");
     let text = again["settings"][0]["text"].as_str().expect("lines");
     assert!(text.contains("GF_AUTH_GENERIC_OAUTH_CLIENT_SECRET: \"THE_SECRET\"") && !text.contains(secret), "{text}");
-    assert!(node.refuses(&["app", "settings", "grafana", "--as", "fax"]).contains("file, env, compose"));
-    assert!(node.refuses(&["app", "add", "grafana", "https://b.example"]).contains("recipe=grafana"));
+    assert!(node.run_failing(&["app", "settings", "grafana", "--as", "fax"]).contains("file, env, compose"));
+    assert!(node.run_failing(&["app", "add", "grafana", "https://b.example"]).contains("recipe=grafana"));
 
-    assert!(node.refuses(&["app", "add", "wiki", "https://wiki.example.org"]).contains("no recipe"));
-    let wiki = node.runs(&["app", "add", "wiki", "https://wiki.example.org/callback"], "");
+    assert!(node.run_failing(&["app", "add", "wiki", "https://wiki.example.org"]).contains("no recipe"));
+    let wiki = node.run(&["app", "add", "wiki", "https://wiki.example.org/callback"], "");
     let said = String::from_utf8_lossy(&wiki.stdout);
     assert!(wiki.status.success() && said.contains("/.well-known/openid-configuration"), "{said}");
-    let profile = node.tells(&["app", "show", "wiki"], "");
+    let profile = node.run_json(&["app", "show", "wiki"], "");
     assert_eq!(
         (&profile["id_token_signed_response_alg"], &profile["pkce_optional"]),
         (&json!("RS256"), &json!(true))
@@ -213,69 +214,69 @@ fn an_app_is_connected_by_one_command() {
 
 #[test]
 fn settings_of_an_app_without_a_recipe_are_those_that_it_can_use() {
-    let node = Solo::start("");
+    let node = SingleNode::start("");
     let labels = |told: &serde_json::Value| {
         let fields = told["settings"][0]["fields"].as_array().cloned().unwrap_or_default();
         fields.into_iter().map(|field| (field[0].clone(), field[1].clone())).collect::<Vec<_>>()
     };
     let (login, scopes) = (json!("Authorization"), json!("Scopes"));
-    node.tells(&["scope", "set", "orders.read"], "");
-    node.tells(&["app", "add", "shop", "grant_types=client_credentials", "scope=orders.read"], "");
-    let shop = labels(&node.tells(&["app", "settings", "shop"], ""));
+    node.run_json(&["scope", "set", "orders.read"], "");
+    node.run_json(&["app", "add", "shop", "grant_types=client_credentials", "scope=orders.read"], "");
+    let shop = labels(&node.run_json(&["app", "settings", "shop"], ""));
     assert!(shop.contains(&(scopes.clone(), json!("orders.read"))), "{shop:?}");
     assert!(shop.iter().all(|(label, _)| *label != login), "nobody signs in for it: {shop:?}");
-    let wiki = labels(&node.tells(&["app", "add", "wiki", "https://wiki.example.org/callback"], ""));
+    let wiki = labels(&node.run_json(&["app", "add", "wiki", "https://wiki.example.org/callback"], ""));
     assert!(wiki.contains(&(scopes, json!("openid profile email groups"))), "{wiki:?}");
     assert!(wiki.iter().any(|(label, _)| *label == login), "{wiki:?}");
 }
 
 #[test]
 fn an_app_with_the_code_grant_keeps_its_redirect_uri() {
-    let (node, back) = (Solo::start(""), "https://wiki.example.org/callback");
+    let (node, back) = (SingleNode::start(""), "https://wiki.example.org/callback");
     for (id, grants, is_kept) in
         [("web", "authorization_code,refresh_token", true), ("job", "client_credentials", false)]
     {
-        node.tells(&["app", "add", id, back, &format!("grant_types={grants}")], "");
-        assert_eq!(node.tells(&["app", "show", id], "")["redirect_uris"] == json!([back]), is_kept, "{grants}");
+        node.run_json(&["app", "add", id, back, &format!("grant_types={grants}")], "");
+        assert_eq!(node.run_json(&["app", "show", id], "")["redirect_uris"] == json!([back]), is_kept, "{grants}");
     }
 }
 
 #[test]
-fn settings_fit_the_place_of_the_server() {
-    let node = Solo::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+fn settings_match_the_location_of_the_server() {
+    let node = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
     let warning = "cannot reach the issuer URL https://127.0.0.1";
     for (name, address, is_elsewhere) in [
         ("miniflux", "https://Reader.Example.org/News/", true),
         ("gatus", "http://localhost:8080", false),
         ("memos", "127.0.0.1:5230", false),
     ] {
-        let added = node.runs(&["app", "add", name, address], "");
+        let added = node.run(&["app", "add", name, address], "");
         let said = String::from_utf8_lossy(&added.stderr);
         assert!(added.status.success() && said.contains(warning) == is_elsewhere, "{address}: {said}");
     }
     let back = json!(["https://reader.example.org/News/oauth2/oidc/callback"]);
-    assert_eq!(node.tells(&["app", "show", "miniflux"], "")["redirect_uris"], back);
+    assert_eq!(node.run_json(&["app", "show", "miniflux"], "")["redirect_uris"], back);
 
     let key = |told: &serde_json::Value| {
         let texts = told["settings"].as_array().into_iter().flatten().filter_map(|setting| setting["text"].as_str());
         let mut keys = texts.filter_map(|text| text.trim().strip_prefix("JUPYTERHUB_CRYPT_KEY="));
         keys.next().expect("it has a key").to_owned()
     };
-    let drawn = key(&node.tells(&["app", "add", "jupyterhub", "https://hub.example.org"], ""));
+    let drawn = key(&node.run_json(&["app", "add", "jupyterhub", "https://hub.example.org"], ""));
     assert!(drawn.len() == 64 && drawn[..32] != drawn[32..], "{drawn}");
-    assert_eq!(key(&node.tells(&["app", "settings", "jupyterhub"], "")), "THE_RANDOM_KEY");
+    assert_eq!(key(&node.run_json(&["app", "settings", "jupyterhub"], "")), "THE_RANDOM_KEY");
 
-    node.tells(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
-    assert_eq!(node.tells(&["app", "show", "the shop"], "")["client_name"], "The shop");
-    node.tells(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
-    assert!(node.refuses(&["app", "show", "The shop"]).contains("use the client ID"));
-    assert!(node.refuses(&["app", "show", "The ship"]).contains("The ship"));
+    node.run_json(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
+    assert_eq!(node.run_json(&["app", "show", "the shop"], "")["client_name"], "The shop");
+    node.run_json(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
+    assert!(node.run_failing(&["app", "show", "The shop"]).contains("use the client ID"));
+    assert!(node.run_failing(&["app", "show", "The ship"]).contains("The ship"));
 }
 
 #[test]
-fn an_authority_is_private_only_if_apps_see_what_it_signed() {
-    let node = Solo::start("");
-    node.tells(&["app", "add", "miniflux", "https://reader.example.org"], "");
+fn ca_counts_as_private_only_if_apps_see_its_certificates() {
+    let node = SingleNode::start("");
+    node.run_json(&["app", "add", "miniflux", "https://reader.example.org"], "");
     let knows = |config: &str| {
         let told = common::symbolon(&["--config", config, "--json", "app", "settings", "miniflux"]);
         assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
@@ -297,7 +298,7 @@ fn an_authority_is_private_only_if_apps_see_what_it_signed() {
 }
 
 #[test]
-fn a_host_is_on_this_machine_by_its_whole_name() {
+fn local_host_is_matched_by_its_full_name() {
     let hosts = [
         ("localhost:3000", true),
         ("wiki.localhost", true),
@@ -307,6 +308,6 @@ fn a_host_is_on_this_machine_by_its_whole_name() {
         ("127.example.org", false),
     ];
     for (host, is_here) in hosts {
-        assert_eq!(wanted::origin(host), Ok(format!("{}://{host}", if is_here { "http" } else { "https" })));
+        assert_eq!(connect::origin(host), Ok(format!("{}://{host}", if is_here { "http" } else { "https" })));
     }
 }

@@ -1,4 +1,5 @@
-//! What a node records of itself: a file of bounded size that its owner alone reads, and whose faults never reach the node.
+//! A node's recording is a file of bounded size that only its owner can read. Errors in writing it never affect the
+//! node.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -6,34 +7,34 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::ask::Actor;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
-use symbolon_core::replica::recording::{Line, What};
+use symbolon_core::replica::recording::{RecordedEvent, RecordingLine};
+use symbolon_core::request::Actor;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Observer;
 use symbolon_server::storage::recording::Recording;
 
-use crate::common::{Gate, World, directory};
+use crate::common::{TestNode, WriteGate, directory};
 
 /// More lines than the queue to the disk can hold.
-const MANY: usize = 20_000;
+const OVERFLOW_LINES: usize = 20_000;
 
-async fn recording_node(file: &str) -> World {
+async fn recording_node(file: &str) -> TestNode {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_RECORD__FILE", file)];
-    let world = World::begin(directory(), &environment, Gate::default()).await;
+    let world = TestNode::spawn(directory(), &environment, WriteGate::default()).await;
     world.ready().await;
     world
 }
 
-fn lines(path: &Path) -> Vec<Line> {
+fn lines(path: &Path) -> Vec<RecordingLine> {
     let text: &'static str = std::fs::read_to_string(path).expect("it was written").leak();
     let lines = text.lines().filter(|line| !line.is_empty());
     lines.map(|line| serde_json::from_str(line).expect("a line")).collect()
 }
 
 #[tokio::test]
-async fn a_node_records_its_life_and_no_secret() {
+async fn recording_contains_the_lifecycle_but_no_secrets() {
     let world = recording_node("record").await;
     let path = world.dir.path().join("node/record");
     let cookie = world.login("alice", "alice123").await.expect(200).header("set-cookie").to_owned();
@@ -45,10 +46,13 @@ async fn a_node_records_its_life_and_no_secret() {
     let mode = std::fs::metadata(&path).expect("it is there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     let told = lines(&path);
-    assert!(matches!(&told[0].what, What::Recording(head) if head.name == "node" && !head.goes_on), "{told:?}");
-    assert!(told.iter().any(|line| matches!(&line.what, What::Fact(Fact::Changed { .. }))), "{told:?}");
-    assert!(told.iter().any(|line| matches!(&line.what, What::Digest(_))), "{told:?}");
-    assert_eq!(told.last().map(|line| &line.what), Some(&What::Stopped));
+    assert!(
+        matches!(&told[0].what, RecordedEvent::Recording(head) if head.name == "node" && !head.goes_on),
+        "{told:?}"
+    );
+    assert!(told.iter().any(|line| matches!(&line.what, RecordedEvent::Fact(Fact::Changed { .. }))), "{told:?}");
+    assert!(told.iter().any(|line| matches!(&line.what, RecordedEvent::Digest(_))), "{told:?}");
+    assert_eq!(told.last().map(|line| &line.what), Some(&RecordedEvent::Stopped));
     let text = std::fs::read_to_string(&path).expect("text");
     let value = cookie.split(['=', ';']).nth(1).expect("a cookie has a value");
     for secret in ["alice", "hunter2", "127.0.0.1", value, &id, &secret, token["access_token"].as_str().expect("one")]
@@ -59,7 +63,7 @@ async fn a_node_records_its_life_and_no_secret() {
 }
 
 #[tokio::test]
-async fn two_files_hold_the_latest_lines_and_no_more() {
+async fn recording_rotates_between_two_bounded_files() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, former) = (dir.path().join("record"), dir.path().join("record.1"));
     let world = recording_node("").await;
@@ -73,10 +77,10 @@ async fn two_files_hold_the_latest_lines_and_no_more() {
     assert!(bytes.iter().sum::<u64>() <= 40_000 && bytes[1] > 19_000, "{bytes:?}");
     let (before, after) = (lines(&former), lines(&path));
     for told in [&before, &after] {
-        assert!(matches!(&told[0].what, What::Recording(head) if head.goes_on), "{:?}", told[0]);
+        assert!(matches!(&told[0].what, RecordedEvent::Recording(head) if head.goes_on), "{:?}", told[0]);
     }
     let dropped = before.iter().chain(&after).filter_map(|line| match line.what {
-        What::Fact(Fact::Dropped { cells }) => Some(cells),
+        RecordedEvent::Fact(Fact::Dropped { cells }) => Some(cells),
         _ => None,
     });
     let dropped: Vec<usize> = dropped.collect();
@@ -101,7 +105,7 @@ async fn changes_of_plain_collections_are_recorded_under_their_own_names() {
     }
     recording.end().await;
     let recorded = lines(&path).into_iter().filter_map(|line| match line.what {
-        What::Fact(Fact::Changed { request, .. }) => Some(request),
+        RecordedEvent::Fact(Fact::Changed { request, .. }) => Some(request),
         _ => None,
     });
     assert_eq!(recorded.collect::<Vec<_>>(), cases.map(|(.., name)| name));
@@ -109,7 +113,7 @@ async fn changes_of_plain_collections_are_recorded_under_their_own_names() {
 }
 
 #[tokio::test]
-async fn strangers_cannot_fill_the_file() {
+async fn unauthenticated_clients_cannot_fill_the_recording() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("record");
     let recording = Recording::begin(path.clone(), 1_000_000, Arc::new(SystemClock::default()));
@@ -123,7 +127,7 @@ async fn strangers_cannot_fill_the_file() {
 }
 
 #[tokio::test]
-async fn a_node_goes_on_without_its_recording() {
+async fn node_keeps_serving_if_recording_fails() {
     let foreign = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(foreign.path(), "a letter\n").expect("it can be written");
     for file in [foreign.path().to_str().expect("text"), "missing/record"] {
@@ -135,14 +139,14 @@ async fn a_node_goes_on_without_its_recording() {
 }
 
 #[tokio::test]
-async fn nobody_waits_for_a_slow_disk() {
+async fn slow_disk_does_not_block_the_node() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("pipe");
     assert!(Command::new("mkfifo").arg(&path).status().expect("coreutils has it").success());
-    // Nobody writes into the pipe, so reading its first line takes for ever.
+    // Nothing writes to the pipe, so reading its first line blocks indefinitely.
     let recording = Recording::begin(path, 1_000_000, Arc::new(SystemClock::default()));
     let many = async {
-        (0..MANY).for_each(|cells| recording.noted(&Fact::Dropped { cells }));
+        (0..OVERFLOW_LINES).for_each(|cells| recording.noted(&Fact::Dropped { cells }));
         recording.end().await;
     };
     tokio::time::timeout(Duration::from_secs(10), many).await.expect("in time");

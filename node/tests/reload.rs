@@ -1,4 +1,4 @@
-//! SIGHUP to a real process: changed files are loaded, broken ones change nothing, and open connections go on.
+//! Reloading on SIGHUP: changed files are loaded, invalid ones change nothing, and open connections stay open.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -21,10 +21,10 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{PATIENCE, Process, at, directory, free_address, symbolon, terminal};
+use crate::common::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon, terminal};
 
 /// A node in a process of its own, with its log in a file.
-struct Served {
+struct NodeProcess {
     dir: TempDir,
     home: PathBuf,
     address: SocketAddr,
@@ -32,18 +32,18 @@ struct Served {
 }
 
 /// One open connection to a node.
-struct Caller {
+struct OpenConnection {
     certificate: CertificateDer<'static>,
     sender: SendRequest<Full<Bytes>>,
 }
 
-impl Served {
-    async fn start() -> Served {
-        Served::start_with(None).await
+impl NodeProcess {
+    async fn start() -> NodeProcess {
+        NodeProcess::start_with(None).await
     }
 
     /// A node that logs to this terminal, or to its file.
-    async fn start_with(terminal: Option<OwnedFd>) -> Served {
+    async fn start_with(terminal: Option<OwnedFd>) -> NodeProcess {
         let (dir, address) = (directory(), free_address());
         let home = dir.path().join("node");
         let config = home.join("symbolon.toml");
@@ -54,7 +54,7 @@ impl Served {
         command.arg("serve").arg("--config").arg(config).stdout(Stdio::null());
         command.stderr(terminal.map_or_else(|| log.into(), Stdio::from));
         let process = Process(command.spawn().expect("the binary runs"));
-        let served = Served { dir, home, address, process };
+        let served = NodeProcess { dir, home, address, process };
         served
             .until("it is ready", async |served| served.get("/readyz").await.is_some_and(|(status, _)| status == 200))
             .await;
@@ -66,12 +66,12 @@ impl Served {
         fs::write(&path, change(fs::read_to_string(&path).expect("our file"))).expect("our directory");
     }
 
-    fn hang_up(&self) {
+    fn send_sighup(&self) {
         let pid = i32::try_from(self.process.0.id()).ok().and_then(Pid::from_raw).expect("a process has an id");
         kill_process(pid, Signal::HUP).expect("it is our child");
     }
 
-    async fn connect(&self) -> Option<Caller> {
+    async fn connect(&self) -> Option<OpenConnection> {
         let trust = tls::client(Some(&self.home.join("tls/ca.pem"))).expect("the CA of init");
         let stream = TcpStream::connect(self.address).await.ok()?;
         let name = ServerName::try_from("127.0.0.1").expect("an address");
@@ -79,7 +79,7 @@ impl Served {
         let certificate = stream.get_ref().1.peer_certificates()?.first()?.clone();
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.ok()?;
         tokio::spawn(connection);
-        Some(Caller { certificate, sender })
+        Some(OpenConnection { certificate, sender })
     }
 
     /// Status and Cache-Control on a new connection.
@@ -87,13 +87,13 @@ impl Served {
         self.connect().await?.get(path).await
     }
 
-    async fn until(&self, what: &str, holds: impl AsyncFn(&Served) -> bool) {
+    async fn until(&self, what: &str, holds: impl AsyncFn(&NodeProcess) -> bool) {
         let wait = async {
             while !holds(self).await {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
-        if tokio::time::timeout(PATIENCE, wait).await.is_err() {
+        if tokio::time::timeout(TEST_TIMEOUT, wait).await.is_err() {
             panic!("not in time: {what}; the log says\n{}", self.log());
         }
     }
@@ -107,7 +107,7 @@ impl Served {
     }
 }
 
-impl Caller {
+impl OpenConnection {
     async fn get(&mut self, path: &str) -> Option<(u16, String)> {
         let request = Request::get(path).header(HOST, "127.0.0.1").body(Full::default()).expect("a request");
         let response = self.sender.send_request(request).await.ok()?;
@@ -120,8 +120,8 @@ impl Caller {
 }
 
 #[tokio::test]
-async fn new_files_are_taken_up_and_old_connections_go_on() {
-    let served = Served::start().await;
+async fn reload_applies_new_files_and_keeps_open_connections() {
+    let served = NodeProcess::start().await;
     let mut old = served.connect().await.expect("it serves");
     assert_eq!(old.get("/jwks").await, Some((200, "public, max-age=60".to_owned())));
 
@@ -136,13 +136,14 @@ async fn new_files_are_taken_up_and_old_connections_go_on() {
             text.replace("name = \"node\"", "name = \"another\"").replace("name = \"n1\"", "name = \"another\"");
         text.replace("level = \"warn\"", "level = \"info\"") + "\n[tokens]\njwks_max_age_s = 7\n"
     });
-    served.hang_up();
+    served.send_sighup();
 
     let expected = CertificateDer::from_pem_file(served.home.join("tls/server.pem")).expect("our file");
     let shows_it =
-        async |served: &Served| served.connect().await.is_some_and(|caller| caller.certificate == expected);
+        async |served: &NodeProcess| served.connect().await.is_some_and(|caller| caller.certificate == expected);
     served.until("the new certificate is served", shows_it).await;
-    let tells_it = async |served: &Served| served.get("/jwks").await.is_some_and(|(_, cache)| cache.ends_with("=7"));
+    let tells_it =
+        async |served: &NodeProcess| served.get("/jwks").await.is_some_and(|(_, cache)| cache.ends_with("=7"));
     served.until("the new value counts", tells_it).await;
     // This line is an `info`, so it shows that the log level changed too.
     served.until_it_logs("configuration and certificates were reloaded").await;
@@ -154,7 +155,7 @@ async fn new_files_are_taken_up_and_old_connections_go_on() {
 
 #[tokio::test]
 async fn broken_files_change_nothing_and_are_named() {
-    let served = Served::start().await;
+    let served = NodeProcess::start().await;
     let before = served.connect().await.expect("it serves").certificate;
     let works_as_before = async || {
         let mut caller = served.connect().await.expect("it serves");
@@ -164,7 +165,7 @@ async fn broken_files_change_nothing_and_are_named() {
 
     let tokens = "\n[tokens]\njwks_max_age_s = 7\n";
     served.edit(|text| text.replace("[gossip]\n", "[gossip]\nintervall_ms = 900\n") + tokens);
-    served.hang_up();
+    served.send_sighup();
     served.until_it_logs("gossip.intervall_ms: unknown key; did you mean gossip.interval_ms?").await;
     let text = fs::read_to_string(served.home.join("symbolon.toml")).expect("our file");
     let line = 1 + text.lines().position(|line| line.starts_with("intervall_ms")).expect("it was written");
@@ -173,24 +174,24 @@ async fn broken_files_change_nothing_and_are_named() {
 
     served.edit(|text| text.replace("intervall_ms = 900\n", ""));
     fs::write(served.home.join("tls/server.pem"), "no certificate").expect("our directory");
-    served.hang_up();
+    served.send_sighup();
     served.until_it_logs("tls.cert: ").await;
     works_as_before().await;
 }
 
 #[tokio::test]
-async fn a_node_goes_on_when_its_terminal_is_gone() {
+async fn node_keeps_serving_after_its_terminal_closes() {
     let (keyboard, screen) = terminal();
-    let served = Served::start_with(Some(screen)).await;
+    let served = NodeProcess::start_with(Some(screen)).await;
     drop(keyboard);
     for age in ["7", "8"] {
         served.edit(|text| {
             let text = text.split("\n[tokens]\n").next().expect("the first part").replace("\"warn\"", "\"info\"");
             format!("{text}\n[tokens]\njwks_max_age_s = {age}\n")
         });
-        served.hang_up();
+        served.send_sighup();
         let tells_it =
-            async |served: &Served| served.get("/jwks").await.is_some_and(|(_, cache)| cache.ends_with(age));
+            async |served: &NodeProcess| served.get("/jwks").await.is_some_and(|(_, cache)| cache.ends_with(age));
         served.until("the new value counts", tells_it).await;
     }
 }

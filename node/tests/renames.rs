@@ -3,13 +3,14 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::solo::Solo;
-use crate::common::{World, directory};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, directory};
 
 /// A node on which alice is signed in, and bob is in the group staff.
-async fn world() -> World {
+async fn world() -> TestNode {
     let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/staff", Some(json!({}))).await.expect(200);
     let bob = json!({ "groups": ["staff"] });
@@ -17,7 +18,7 @@ async fn world() -> World {
     world
 }
 
-async fn read(world: &World, path: &str) -> Value {
+async fn read(world: &TestNode, path: &str) -> Value {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
@@ -76,8 +77,8 @@ async fn console_renames_and_pages_show_the_new_names() {
 
 #[test]
 fn commands_rename_and_accept_new_group_names_in_lists() {
-    let node = Solo::start("");
-    let run = |command: &str| node.tells(&command.split(' ').collect::<Vec<_>>(), "");
+    let node = SingleNode::start("");
+    let run = |command: &str| node.run_json(&command.split(' ').collect::<Vec<_>>(), "");
     for command in [
         "group add sales",
         "user add eva --no-password --group sales",
@@ -88,7 +89,7 @@ fn commands_rename_and_accept_new_group_names_in_lists() {
         run(command);
     }
     assert_eq!(run("user show anna")["groups"], json!(["sales"]));
-    let table = String::from_utf8(node.runs(&["user", "list"], "").stdout).expect("text");
+    let table = String::from_utf8(node.run(&["user", "list"], "").stdout).expect("text");
     assert!(table.lines().any(|line| line.starts_with("anna ") && line.ends_with("crew")), "{table}");
     run("user set anna groups-=crew");
     assert_eq!(run("user show eva")["groups"], json!([]));
@@ -96,10 +97,10 @@ fn commands_rename_and_accept_new_group_names_in_lists() {
 
 #[test]
 fn commands_handle_group_names_that_differ_in_case() {
-    let node = Solo::start("");
-    let run = |command: &str| node.tells(&command.split(' ').collect::<Vec<_>>(), "");
+    let node = SingleNode::start("");
+    let run = |command: &str| node.run_json(&command.split(' ').collect::<Vec<_>>(), "");
     let stderr = |command: &str, code| {
-        let output = node.runs(&command.split(' ').collect::<Vec<_>>(), "");
+        let output = node.run(&command.split(' ').collect::<Vec<_>>(), "");
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         String::from_utf8(output.stderr).expect("text")
     };

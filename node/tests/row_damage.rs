@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::Connection;
-use symbolon_core::replica::{Auditor, IdentityKeys, Table};
+use symbolon_core::replica::{IdentityKeys, StoreVerifier, Table};
 use symbolon_server::crypto::provider;
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::{Report, Storage, Store, StoreError};
+use symbolon_server::runtime::ports::{Storage, Store, StoreError, StoreReport};
 use symbolon_server::storage::store::SqliteStorage;
 use tokio::sync::mpsc;
 
-fn open(path: &Path) -> Result<(Box<dyn Store>, mpsc::UnboundedReceiver<Report>), StoreError> {
+fn open(path: &Path) -> Result<(Box<dyn Store>, mpsc::UnboundedReceiver<StoreReport>), StoreError> {
     // A child process that another test is starting briefly inherits the lock of the store that was just closed.
     std::fs::remove_file(path.with_extension("lock")).ok();
     let (sender, reports) = mpsc::unbounded_channel();
@@ -41,7 +41,7 @@ fn insert_unchecked(path: &Path, table: &str, row: &str) {
 #[tokio::test]
 async fn a_value_of_the_wrong_type_is_damage_at_startup_and_in_the_background() {
     let crypto = provider::production();
-    let auditor = Auditor::new(crypto.clone(), IdentityKeys::generate(&crypto));
+    let auditor = StoreVerifier::new(crypto.clone(), IdentityKeys::generate(&crypto));
     let rows =
         ["x'01', 'text'", "x'01', CAST(x'ff' AS TEXT)", "x'01', 7", "x'01', 0.5", "x'01', NULL", "'text', x'01'"];
     for (table, row) in Table::ALL.into_iter().flat_map(|table| rows.map(|row| (table.name(), row))) {
@@ -51,7 +51,7 @@ async fn a_value_of_the_wrong_type_is_damage_at_startup_and_in_the_background() 
         insert_unchecked(&path, table, row);
         store.scrub(auditor.clone());
         let report = tokio::time::timeout(Duration::from_secs(20), reports.recv()).await;
-        assert_eq!(report, Ok(Some(Report::Scrubbed { sound: false })), "{table}: {row}");
+        assert_eq!(report, Ok(Some(StoreReport::Scrubbed { sound: false })), "{table}: {row}");
         store.close().await;
         let error = open(&path).err();
         assert!(error.as_ref().is_some_and(StoreError::is_corrupt), "{table}: {row}: {error:?}");

@@ -13,7 +13,7 @@ use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{Answer, FORM, World, directory};
+use crate::common::{FORM, TestNode, TestResponse, directory};
 use crate::saml_documents::{ENTITY_ID, authn_request, deflated, metadata};
 
 const APP: &str = "/api/admin/clients/crm";
@@ -48,7 +48,7 @@ fn verify(element: &str) {
 
 /// The verified response in a page that posts one to the app.
 #[track_caller]
-fn response(page: Answer) -> String {
+fn response(page: TestResponse) -> String {
     let encoded = value(&html(&page.expect(200)), "SAMLResponse");
     let xml = String::from_utf8(STANDARD.decode(encoded).expect("Base64")).expect("UTF-8");
     verify(&xml);
@@ -66,7 +66,7 @@ fn status(xml: &str) -> &str {
     between(&xml[xml.rfind("<samlp:StatusCode ").expect("a status")..], ":status:", "\"")
 }
 
-async fn follow(browser: &mut Browser<'_>, path: &str) -> Answer {
+async fn follow(browser: &mut Browser<'_>, path: &str) -> TestResponse {
     let mut answer = browser.get(path).await;
     while answer.status == 303 {
         answer = browser.get(answer.header("location")).await;
@@ -75,7 +75,7 @@ async fn follow(browser: &mut Browser<'_>, path: &str) -> Answer {
 }
 
 /// Opens a path that must lead to the sign-in page, and signs in as bob.
-async fn sign_in(browser: &mut Browser<'_>, path: &str) -> Answer {
+async fn sign_in(browser: &mut Browser<'_>, path: &str) -> TestResponse {
     let redirect = browser.get(path).await.expect(303);
     let request = redirect.header("location").strip_prefix("/ui/sign-in?").expect("the sign-in page");
     assert!(html(&browser.get(redirect.header("location")).await.expect(200)).contains("Customers"));
@@ -84,7 +84,7 @@ async fn sign_in(browser: &mut Browser<'_>, path: &str) -> Answer {
     follow(browser, &between(&page, "content=\"0;url=", "\"").replace("&#38;", "&").replace("&amp;", "&")).await
 }
 
-async fn edit(world: &World, path: &str, fields: Value) {
+async fn edit(world: &TestNode, path: &str, fields: Value) {
     world.json("PATCH", path, Some(fields)).await.expect(if path == APP { 200 } else { 204 });
 }
 
@@ -92,7 +92,8 @@ async fn edit(world: &World, path: &str, fields: Value) {
 #[tokio::test]
 async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
     let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     let document = metadata(&[("POST", "acs", "index='1'"), ("POST", "other", "index='7'")]);
     let app = json!({ "client_id": "crm", "client_name": "Customers", "saml_metadata": document });

@@ -5,7 +5,7 @@ use symbolon_server::config::claim;
 use symbolon_server::recipes::protocols::saml_recipes;
 
 use crate::common::at;
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 use crate::saml_documents::metadata;
 
 const MAIL: &str = "urn:oid:0.9.2342.19200300.100.1.3";
@@ -23,8 +23,8 @@ fn requesting(attributes: &[String]) -> String {
 
 #[test]
 fn metadata_maps_well_known_attributes_and_lists_the_others() {
-    let node = Solo::with_usable_issuer();
-    let run = |line: &str| node.tells(&Vec::from_iter(line.split(' ')), "");
+    let node = SingleNode::with_usable_issuer();
+    let run = |line: &str| node.run_json(&Vec::from_iter(line.split(' ')), "");
     let dir = tempfile::tempdir().expect("a directory");
     let write = |name: &str, text: &str| std::fs::write(at(dir.path(), name), text).expect("our directory");
     let saml1 = "Name='urn:mace:dir:attribute-def:mail' NameFormat='urn:mace:shibboleth:1.0:attributeNamespace:uri'";
@@ -61,15 +61,15 @@ fn metadata_maps_well_known_attributes_and_lists_the_others() {
 
 #[test]
 fn recipes_register_their_providers_and_are_marked_as_untested() {
-    let node = Solo::with_usable_issuer();
-    let run = |line: &str| node.tells(&Vec::from_iter(line.split(' ')), "");
+    let node = SingleNode::with_usable_issuer();
+    let run = |line: &str| node.run_json(&Vec::from_iter(line.split(' ')), "");
     for (name, recipe) in saml_recipes() {
         let added = run(&format!("app add {name}{}", recipe.required()));
         assert!(added["settings"].to_string().contains(&format!("/saml/{name}/sso")), "{added}");
         assert!(added["notes"].to_string().contains("not tested"), "{added}");
         run(&format!("app delete {name}"));
     }
-    assert!(node.refuses(&["app", "add", "github-enterprise"]).contains("client_uri"));
+    assert!(node.run_failing(&["app", "add", "github-enterprise"]).contains("client_uri"));
     run("app add github-enterprise https://git.example/orgs/sales/");
     let app = run("app show github-enterprise");
     assert_eq!(app["saml_entity_id"], "https://git.example/orgs/sales");

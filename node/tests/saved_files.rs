@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use symbolon_server::config;
 use symbolon_server::crypto::secret_text;
-use symbolon_server::pki::authority::{Authority, Validity, new_key};
+use symbolon_server::pki::authority::{CertificateAuthority, Validity, new_key};
 use symbolon_server::pki::tls;
 
 use crate::common::{at, directory, symbolon};
@@ -35,11 +35,11 @@ fn a_secret_is_the_same_however_it_was_saved() {
         utf_16(SECRET, true),
     ];
     for bytes in saved {
-        assert_eq!(secret_text::meant(&bytes).as_slice(), SECRET.as_bytes(), "{bytes:?}");
+        assert_eq!(secret_text::normalize(&bytes).as_slice(), SECRET.as_bytes(), "{bytes:?}");
     }
     // Spaces and quotes may be part of a secret.
     for text in [" a ", "\"a\"", "'a'", ""] {
-        assert_eq!(secret_text::meant(text.as_bytes()).as_slice(), text.as_bytes());
+        assert_eq!(secret_text::normalize(text.as_bytes()).as_slice(), text.as_bytes());
     }
 }
 
@@ -73,19 +73,19 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
 }
 
 /// A certificate authority, a certificate that it signed, and that certificate's key.
-struct Pair {
+struct CertificateFixture {
     dir: tempfile::TempDir,
     authority: String,
     certificate: String,
     key: String,
 }
 
-impl Pair {
-    fn new() -> Pair {
-        let (authority, key) = (Authority::generate().expect("an authority"), new_key().expect("a key"));
+impl CertificateFixture {
+    fn new() -> CertificateFixture {
+        let (authority, key) = (CertificateAuthority::generate().expect("an authority"), new_key().expect("a key"));
         let certificate = authority.issue("n1", vec!["localhost".into()], &key, Validity::Long).expect("a name");
         let dir = tempfile::tempdir().expect("a directory");
-        Pair { dir, authority: authority.certificate, certificate, key: key.serialize_pem() }
+        CertificateFixture { dir, authority: authority.certificate, certificate, key: key.serialize_pem() }
     }
 
     fn file(&self, name: &str, bytes: impl AsRef<[u8]>) -> PathBuf {
@@ -108,7 +108,7 @@ fn der(pem: &str) -> Vec<u8> {
 
 #[test]
 fn certificates_serve_however_they_were_saved() {
-    let pair = Pair::new();
+    let pair = CertificateFixture::new();
     let (own, authority, key) = (&pair.certificate, &pair.authority, &pair.key);
     let saved = [
         own.clone().into_bytes(),
@@ -129,8 +129,8 @@ fn certificates_serve_however_they_were_saved() {
 }
 
 #[test]
-fn a_certificate_that_cannot_serve_names_its_mend() {
-    let (pair, other) = (Pair::new(), Pair::new());
+fn unusable_certificate_error_names_the_fix() {
+    let (pair, other) = (CertificateFixture::new(), CertificateFixture::new());
     let (own, key) = (pair.certificate.as_bytes(), pair.key.as_bytes());
     let encrypted = pair.key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
     let pfx = [&[0x30, 0x82, 0x0a, 0x00, 0x02, 0x01, 0x03][..], &[0; 20]].concat();
@@ -171,7 +171,7 @@ fn a_configuration_is_the_same_in_other_encodings() {
 }
 
 #[test]
-fn lists_and_slips_of_the_environment_are_understood() {
+fn environment_lists_and_common_mistakes_are_understood() {
     let read = |name: &str, value: &str| {
         config::parse(Path::new("symbolon.toml"), "", [(name.to_owned(), value.to_owned())]).expect("it is right")
     };

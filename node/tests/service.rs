@@ -10,34 +10,34 @@ use std::os::unix::net::{SocketAddr as UnixAddr, UnixDatagram};
 use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
-use symbolon_server::runtime::systemd::Manager;
+use symbolon_server::runtime::systemd::ServiceManager;
 use tempfile::TempDir;
 
-use crate::common::{PATIENCE, Process, at, directory, free_address, symbolon};
+use crate::common::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon};
 
 /// Plays the part of systemd for one service.
-struct Unit {
+struct SystemdUnit {
     dir: TempDir,
     health: SocketAddr,
     notices: UnixDatagram,
     process: Process,
 }
 
-impl Unit {
+impl SystemdUnit {
     /// Runs a command of the shell, with the binary and these arguments as its own.
-    fn start(dir: TempDir, (script, arguments): (&str, &[&str]), stdin: Stdio, stdout: Stdio) -> Unit {
+    fn start(dir: TempDir, (script, arguments): (&str, &[&str]), stdin: Stdio, stdout: Stdio) -> SystemdUnit {
         let notices = UnixDatagram::bind(dir.path().join("notify")).expect("our directory");
-        notices.set_read_timeout(Some(PATIENCE)).expect("it is ours");
+        notices.set_read_timeout(Some(TEST_TIMEOUT)).expect("it is ours");
         let health = free_address();
         let mut command = Command::new("sh");
         command.args(["-c", script, env!("CARGO_BIN_EXE_symbolon"), "serve"]).args(arguments);
         command.env("NOTIFY_SOCKET", dir.path().join("notify")).env("SYMBOLON_HEALTH__LISTEN", health.to_string());
         let process = Process(command.stdin(stdin).stdout(stdout).spawn().expect("there is a shell"));
-        Unit { dir, health, notices, process }
+        SystemdUnit { dir, health, notices, process }
     }
 
     /// Waits for a notification with a line that is, or starts with, `line`.
-    fn hears(&self, line: &str) {
+    fn wait_for_notification(&self, line: &str) {
         let mut bytes = [0; 4096];
         loop {
             let length = self.notices.recv(&mut bytes).unwrap_or_else(|problem| panic!("{line}: {problem}"));
@@ -59,7 +59,7 @@ impl Unit {
     /// The first line of an answer without TLS.
     fn probe(&self, path: &str) -> String {
         let mut stream = TcpStream::connect(self.health).expect("it listens");
-        stream.set_read_timeout(Some(PATIENCE)).expect("it is ours");
+        stream.set_read_timeout(Some(TEST_TIMEOUT)).expect("it is ours");
         write!(stream, "GET {path} HTTP/1.1\r\nhost: probe\r\nconnection: close\r\n\r\n").expect("it reads");
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("text");
@@ -68,7 +68,7 @@ impl Unit {
 }
 
 #[test]
-fn a_service_tells_how_it_does_from_its_start_to_its_end() {
+fn service_notifies_systemd_from_start_to_stop() {
     let (dir, socket) = (directory(), TcpListener::bind("127.0.0.1:0").expect("a free port"));
     let config = at(dir.path(), "node/symbolon.toml");
     let listen = socket.local_addr().expect("it is bound");
@@ -78,9 +78,9 @@ fn a_service_tells_how_it_does_from_its_start_to_its_end() {
     // The shell moves the socket to the file descriptor that systemd uses.
     let script = "LISTEN_PID=$$ LISTEN_FDS=1 exec \"$0\" \"$@\" 3<&0 </dev/null";
     let stdin = Stdio::from(OwnedFd::from(socket.try_clone().expect("a descriptor")));
-    let mut unit = Unit::start(dir, (script, &["--config", &config]), stdin, Stdio::null());
-    unit.hears("READY=1");
-    unit.hears("STATUS=ready");
+    let mut unit = SystemdUnit::start(dir, (script, &["--config", &config]), stdin, Stdio::null());
+    unit.wait_for_notification("READY=1");
+    unit.wait_for_notification("STATUS=ready");
     // Local commands use the address in the configuration, which has no port for probes.
     let ready = unit.check(&[]);
     assert_eq!((ready.status.code(), &*ready.stdout), (Some(0), &b"ready\n"[..]), "{ready:?}");
@@ -94,12 +94,12 @@ fn a_service_tells_how_it_does_from_its_start_to_its_end() {
     assert_eq!(unit.probe("/api/admin/status"), "HTTP/1.1 404 Not Found", "that port is for probes alone");
 
     unit.signal(Signal::HUP);
-    unit.hears("RELOADING=1");
-    unit.hears("READY=1");
+    unit.wait_for_notification("RELOADING=1");
+    unit.wait_for_notification("READY=1");
 
     unit.signal(Signal::TERM);
-    unit.hears("STOPPING=1");
-    unit.hears("STATUS=not ready: stopping");
+    unit.wait_for_notification("STOPPING=1");
+    unit.wait_for_notification("STATUS=not ready: stopping");
     assert_eq!(unit.probe("/readyz"), "HTTP/1.1 503 Service Unavailable");
     assert_eq!(unit.probe("/livez"), "HTTP/1.1 200 OK");
     let leaving = unit.check(&[]);
@@ -118,8 +118,8 @@ fn a_new_node_waits_for_its_first_administrator_as_a_service() {
     let dir = tempfile::tempdir().expect("a directory");
     let (home, listen) = (at(dir.path(), "home"), free_address().to_string());
     let arguments = ["--dir", &home, "--listen", &listen];
-    let mut unit = Unit::start(dir, ("exec \"$0\" \"$@\"", &arguments), Stdio::null(), Stdio::piped());
-    unit.hears("STATUS=not set up yet");
+    let mut unit = SystemdUnit::start(dir, ("exec \"$0\" \"$@\"", &arguments), Stdio::null(), Stdio::piped());
+    unit.wait_for_notification("STATUS=not set up yet");
     assert_eq!(unit.probe("/livez"), "HTTP/1.1 200 OK");
     assert_eq!(unit.probe("/readyz"), "HTTP/1.1 503 Service Unavailable");
     assert_eq!(unit.probe("/ui/setup"), "HTTP/1.1 503 Service Unavailable", "passwords take TLS");
@@ -133,13 +133,13 @@ fn a_new_node_waits_for_its_first_administrator_as_a_service() {
 }
 
 #[test]
-fn a_service_manager_may_have_a_name_without_a_file() {
+fn notification_socket_may_be_abstract() {
     let name = format!("symbolon-{}", std::process::id());
     let notices = UnixDatagram::bind_addr(&UnixAddr::from_abstract_name(&name).expect("a name")).expect("it is free");
-    notices.set_read_timeout(Some(PATIENCE)).expect("it is ours");
-    Manager::at(Some(&format!("@{name}"))).expect("an address").ready();
+    notices.set_read_timeout(Some(TEST_TIMEOUT)).expect("it is ours");
+    ServiceManager::at(Some(&format!("@{name}"))).expect("an address").ready();
     let mut bytes = [0; 64];
     let length = notices.recv(&mut bytes).expect("it is told");
     assert_eq!(&bytes[..length], b"READY=1");
-    Manager::at(None).expect("nobody").ready();
+    ServiceManager::at(None).expect("nobody").ready();
 }

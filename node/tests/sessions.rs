@@ -1,12 +1,12 @@
-//! People see where they are signed in, and which apps have access, and end each by itself. Administrators see the same.
+//! Users and administrators can list sessions and app grants, and revoke each one individually.
 
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::trio::{Trio, eventually};
-use crate::common::{self, FORM, PATIENCE, World, directory, free_address};
+use crate::common::trio::{TestCluster, eventually};
+use crate::common::{self, FORM, TEST_TIMEOUT, TestNode, directory, free_address};
 
 const APP: &str = "https://app.example/back";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
@@ -15,7 +15,7 @@ const IPHONE: &str = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_1 like Mac OS X) App
                       Mobile/15E148 Safari/604.1";
 
 /// Two nodes of one cluster, with alice signed in at both.
-async fn pair() -> (World, World) {
+async fn pair() -> (TestNode, TestNode) {
     let node = async || {
         let listen = free_address().to_string();
         let environment = [
@@ -24,7 +24,7 @@ async fn pair() -> (World, World) {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ];
-        let world = World::of(directory(), &environment).await;
+        let world = TestNode::start_in(directory(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
@@ -36,7 +36,7 @@ async fn pair() -> (World, World) {
 }
 
 /// bob signs in with a browser that sends this `User-Agent`.
-async fn sign_in<'a>(world: &'a World, agent: &str) -> Browser<'a> {
+async fn sign_in<'a>(world: &'a TestNode, agent: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     let form = [("request", "to=/ui/account"), ("username", "bob"), ("password", "alice123")];
     let request = Request::post("/ui/sign-in").header("content-type", FORM).header("origin", ISSUER);
@@ -46,17 +46,17 @@ async fn sign_in<'a>(world: &'a World, agent: &str) -> Browser<'a> {
 }
 
 /// An app that needs no consent.
-struct Desk {
+struct TrustedApp {
     id: String,
     secret: String,
 }
 
-impl Desk {
-    async fn at(world: &World) -> Desk {
+impl TrustedApp {
+    async fn register(world: &TestNode) -> TrustedApp {
         let profile = json!({ "client_name": "Orders Desk", "redirect_uris": [APP] });
         let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
         let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
-        Desk { id: text("client_id"), secret: text("client_secret") }
+        TrustedApp { id: text("client_id"), secret: text("client_secret") }
     }
 
     /// Opens the app in a browser, and returns the app's refresh token.
@@ -75,11 +75,11 @@ impl Desk {
         tokens["refresh_token"].as_str().expect("it may refresh").to_owned()
     }
 
-    async fn refresh(&self, world: &World, token: &str) -> common::Answer {
+    async fn refresh(&self, world: &TestNode, token: &str) -> common::TestResponse {
         self.token(world, &format!("grant_type=refresh_token&refresh_token={token}")).await
     }
 
-    async fn token(&self, world: &World, grant: &str) -> common::Answer {
+    async fn token(&self, world: &TestNode, grant: &str) -> common::TestResponse {
         world.form("/token", None, &format!("{grant}&client_id={}&client_secret={}", self.id, self.secret)).await
     }
 }
@@ -95,13 +95,13 @@ async fn page_with(browser: &mut Browser<'_>, words: &str) -> String {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, shown).await.unwrap_or_else(|_| panic!("the page never says {words:?}"))
+    tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("the page never says {words:?}"))
 }
 
 #[tokio::test]
 async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
     let (one, other) = pair().await;
-    let desk = Desk::at(&one).await;
+    let desk = TrustedApp::register(&one).await;
     let (mut laptop, mut phone) = (sign_in(&one, FIREFOX).await, sign_in(&other, IPHONE).await);
     let (of_laptop, of_phone) = (desk.open(&mut laptop).await, desk.open(&mut phone).await);
 
@@ -126,9 +126,9 @@ async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
 }
 
 #[tokio::test]
-async fn people_end_neither_what_is_unknown_nor_what_is_not_theirs() {
+async fn user_cannot_revoke_unknown_or_foreign_sessions() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &environment).await;
+    let world = TestNode::start_in(directory(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
     let mut bob = sign_in(&world, FIREFOX).await;
     let of_alice = async {
@@ -139,7 +139,7 @@ async fn people_end_neither_what_is_unknown_nor_what_is_not_theirs() {
             }
         }
     };
-    let of_alice = tokio::time::timeout(PATIENCE, of_alice).await.expect("it is listed");
+    let of_alice = tokio::time::timeout(TEST_TIMEOUT, of_alice).await.expect("it is listed");
     for id in [&*of_alice, "00112233445566778899aabbccddeeff", "junk", ""] {
         let answer = bob.post("/ui/account/sessions/end", &[("end", id)]).await.expect(400);
         assert!(html(&answer).contains("That session has already ended"), "{id}");
@@ -152,11 +152,11 @@ async fn people_end_neither_what_is_unknown_nor_what_is_not_theirs() {
 }
 
 #[tokio::test]
-async fn an_app_that_never_asked_loses_its_access_by_a_button() {
+async fn app_without_consent_can_have_its_access_revoked() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &environment).await;
+    let world = TestNode::start_in(directory(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
-    let desk = Desk::at(&world).await;
+    let desk = TrustedApp::register(&world).await;
     let mut browser = sign_in(&world, FIREFOX).await;
     let token = desk.open(&mut browser).await;
     let page = page_with(&mut browser, "Orders Desk").await;
@@ -171,7 +171,7 @@ async fn an_app_that_never_asked_loses_its_access_by_a_button() {
 async fn a_device_is_listed_and_loses_its_access_by_a_button() {
     const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = World::of(directory(), &environment).await;
+    let world = TestNode::start_in(directory(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
     let grants = [DEVICE, "refresh_token"];
     let profile = json!({ "client_name": "Wallboard", "token_endpoint_auth_method": "none", "grant_types": grants });
@@ -196,8 +196,8 @@ async fn a_device_is_listed_and_loses_its_access_by_a_button() {
 }
 
 #[tokio::test]
-async fn a_sign_in_takes_no_disk() {
-    let world = World::plain().await;
+async fn sign_in_does_not_wait_for_the_disk() {
+    let world = TestNode::plain().await;
     world.gate.shut();
     world.login("bob", "alice123").await.expect(200);
     world.json("GET", "/api/auth/session", None).await.expect(200);
@@ -206,18 +206,18 @@ async fn a_sign_in_takes_no_disk() {
 }
 
 #[test]
-fn administrators_list_what_a_user_has_open_and_end_it() {
-    let trio = Trio::start();
-    trio.ends(0, &["user", "add", "eva", "--wait", "all"], "secret 1\n", 0);
+fn administrator_lists_and_revokes_the_sessions_of_a_user() {
+    let trio = TestCluster::start();
+    trio.run_expecting(0, &["user", "add", "eva", "--wait", "all"], "secret 1\n", 0);
     let [first, second] = [1, 2].map(|node| trio.sign_in(node, "eva", "secret 1").expect("she is known there"));
-    let open = || trio.ends(0, &["session", "list", "eva"], "", 0);
+    let open = || trio.run_expecting(0, &["session", "list", "eva"], "", 0);
     eventually("both are listed", || open()["sessions"].as_array().is_some_and(|all| all.len() == 2));
     assert_eq!(open()["apps"], json!([]));
     let id = open()["sessions"][1]["id"].as_str().expect("it has one").to_owned();
-    trio.ends(0, &["session", "end", &id, "--wait", "all"], "", 0);
+    trio.run_expecting(0, &["session", "end", &id, "--wait", "all"], "", 0);
     let left = [&first, &second].map(|cookie| (0..3).filter(|node| trio.is_signed_in(*node, cookie)).count());
     assert!(left == [0, 3] || left == [3, 0], "one ended everywhere, and the other nowhere: {left:?}");
     assert_eq!(open()["sessions"].as_array().map(Vec::len), Some(1));
-    let unknown = trio.ends(0, &["session", "list", "nobody"], "", 1);
+    let unknown = trio.run_expecting(0, &["session", "list", "nobody"], "", 1);
     assert!(unknown.as_str().expect("words").contains("user \"nobody\" does not exist"), "{unknown}");
 }

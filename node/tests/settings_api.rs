@@ -13,30 +13,30 @@ use symbolon_core::state::{MAX_SITE_LOGO_BYTES, SectionName};
 use symbolon_server::config;
 use symbolon_server::settings::{Candidate, Mode};
 
-use crate::common::ahead::Ahead;
+use crate::common::ahead::OffsetClock;
 use crate::common::browser::html;
 use crate::common::slapd::{self, READER, Slapd};
-use crate::common::smtp::{ACCOUNT, Manners, PLAIN, Smtp, Tls};
-use crate::common::{self, Answer, Gate, PATIENCE, World, directory};
+use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
+use crate::common::{self, TEST_TIMEOUT, TestNode, TestResponse, WriteGate, directory};
 
 const PLAIN_HTTP: (&str, &str) = ("SYMBOLON_HTTP__PLAIN", "true");
 const SECRET: &str = "a-secret-that-no-response-contains";
 
-async fn start(dir: tempfile::TempDir, environment: &[(&str, &str)]) -> World {
-    let world = World::of(dir, &[&[PLAIN_HTTP], environment].concat()).await;
+async fn start(dir: tempfile::TempDir, environment: &[(&str, &str)]) -> TestNode {
+    let world = TestNode::start_in(dir, &[&[PLAIN_HTTP], environment].concat()).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn write(world: &World, method: &str, section: &str, values: Value) -> Answer {
+async fn write(world: &TestNode, method: &str, section: &str, values: Value) -> TestResponse {
     world.json(method, &format!("/api/admin/settings/{section}"), Some(json!({ "values": values }))).await
 }
 
-async fn read(world: &World, path: &str) -> Value {
+async fn read(world: &TestNode, path: &str) -> Value {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
-async fn send_mail(world: &World) -> Answer {
+async fn send_mail(world: &TestNode) -> TestResponse {
     world.json("POST", "/api/admin/mail/test", Some(json!({ "to": "eva@example.org" }))).await
 }
 
@@ -127,7 +127,7 @@ async fn secrets_are_kept_but_never_returned_audited_or_stored_in_clear() {
 async fn mail_applies_at_once_and_after_a_reload_and_a_restart() {
     let dir = directory();
     let tls = dir.path().join("node/tls");
-    let mut server = Smtp::start(&tls, Manners { tls: Tls::FromTheStart, asks_password: true, ..PLAIN }).await;
+    let mut server = Smtp::start(&tls, SmtpBehavior { tls: Tls::FromTheStart, asks_password: true, ..PLAIN }).await;
     let ca = std::fs::read_to_string(tls.join("ca.pem")).expect("init wrote it");
     let world = start(dir, &[]).await;
     let values =
@@ -146,11 +146,11 @@ async fn mail_applies_at_once_and_after_a_reload_and_a_restart() {
 
 #[tokio::test]
 async fn branding_and_providers_apply_on_a_node_that_joins_later() {
-    let (first, logo) = (World::member().await, png(MAX_SITE_LOGO_BYTES));
+    let (first, logo) = (TestNode::member().await, png(MAX_SITE_LOGO_BYTES));
     let pages = json!({ "name": "Kestrel Supply", "accent": "#1d4ed8", "logo": STANDARD.encode(&logo) });
     write(&first, "PUT", "pages", pages).await.expect(200);
     write(&first, "PUT", "upstream.work", provider()).await.expect(200);
-    let second = World::member().await;
+    let second = TestNode::member().await;
     first.pin(&second).await;
     second.pin(&first).await;
     let arrived = async {
@@ -158,7 +158,7 @@ async fn branding_and_providers_apply_on_a_node_that_joins_later() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, arrived).await.expect("the settings are replicated");
+    tokio::time::timeout(TEST_TIMEOUT, arrived).await.expect("the settings are replicated");
     assert_eq!(second.get("/ui/assets/logo").await.expect(200).body, logo);
     assert!(html(&second.get("/ui/assets/accent.css").await.expect(200)).contains("#1d4ed8"));
 }
@@ -187,7 +187,7 @@ async fn pages_follow_each_change_of_branding_and_providers() {
 
 #[tokio::test]
 async fn directory_applies_at_once_and_its_removal_signs_its_users_out() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let dir = directory();
@@ -251,15 +251,16 @@ async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, warned).await.expect("the difference is reported");
+    tokio::time::timeout(TEST_TIMEOUT, warned).await.expect("the difference is reported");
     assert_eq!(read(&world, "settings/upstream.work").await["values"]["issuer"], "https://other.example");
 }
 
 #[tokio::test]
 async fn change_requires_a_recent_sign_in_of_a_script_too() {
-    let clock = Arc::new(Ahead::default());
+    let clock = Arc::new(OffsetClock::default());
     let world =
-        World::begin_on(directory(), &[PLAIN_HTTP], Gate::default(), |ports| ports.clock = clock.clone()).await;
+        TestNode::spawn_with(directory(), &[PLAIN_HTTP], WriteGate::default(), |ports| ports.clock = clock.clone())
+            .await;
     world.ready().await;
     world.login("alice", "alice123").await.expect(200);
     clock.1.store(16, Ordering::SeqCst);
@@ -270,7 +271,7 @@ async fn change_requires_a_recent_sign_in_of_a_script_too() {
 
 #[tokio::test]
 async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let providers = [
         json!({ "issuer": " https://work.example " }),
         json!({
@@ -302,7 +303,7 @@ async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
 
 #[tokio::test]
 async fn core_and_ldap_client_agree_on_group_mappings() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     let mut values: BTreeMap<String, Value> = serde_json::from_value(ldap()).expect("an object");
     values.insert("groups".into(), json!(["cn=it,dc=example,dc=org=admins", "ou=groups,dc=example,dc=org"]));
     let section = SectionName::Directory;

@@ -11,16 +11,16 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use symbolon_api::presets::PRESETS;
 use symbolon_server::i18n::recognize;
-use symbolon_server::runtime::ports::{Connector, Pending, Ports};
+use symbolon_server::runtime::ports::{BoxFuture, Connector, Ports};
 
 use crate::common::slapd::{self, READER, Slapd};
-use crate::common::smtp::{ACCOUNT, Manners, PLAIN, Smtp, Tls};
-use crate::common::solo::Solo;
-use crate::common::trio::{Trio, eventually};
-use crate::common::{Gate, World, at, directory, free_address, symbolon};
+use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
+use crate::common::solo::SingleNode;
+use crate::common::trio::{TestCluster, eventually};
+use crate::common::{TestNode, WriteGate, at, directory, free_address, symbolon};
 
 const CLIENT_SECRET: &str = "the secret of the client";
-const PEOPLE: &str = "\
+const USERS_LDIF: &str = "\
 dn: uid=ada,dc=example,dc=org
 objectClass: inetOrgPerson
 uid: ada
@@ -39,8 +39,8 @@ fn with_prefix<'a>(prefix: &[&'a str], arguments: &'a [String]) -> Vec<&'a str> 
 
 /// Runs a test at n1, and returns the status of each node and the details of all. `secret` is its standard input.
 #[track_caller]
-fn test(trio: &Trio, arguments: &[&str], secret: &str) -> (Vec<String>, String) {
-    let output = trio.ask(0, &[&["settings", "test"], arguments].concat(), secret);
+fn test(trio: &TestCluster, arguments: &[&str], secret: &str) -> (Vec<String>, String) {
+    let output = trio.run(0, &[&["settings", "test"], arguments].concat(), secret);
     let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(secret.is_empty() || !printed.contains(secret), "{printed}");
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{printed}"));
@@ -53,14 +53,14 @@ fn test(trio: &Trio, arguments: &[&str], secret: &str) -> (Vec<String>, String) 
 }
 
 /// Starts a cluster, and waits until n1 can query its peers.
-fn cluster() -> Trio {
-    let trio = Trio::start();
+fn cluster() -> TestCluster {
+    let trio = TestCluster::start();
     await_peers(&trio);
     trio
 }
 
-fn await_peers(trio: &Trio) {
-    eventually("all nodes answer", || trio.ask(0, &["settings", "test", "pages", "name=Acme"], "").status.success());
+fn await_peers(trio: &TestCluster) {
+    eventually("all nodes answer", || trio.run(0, &["settings", "test", "pages", "name=Acme"], "").status.success());
 }
 
 /// A provider that accepts one client secret and no code. Returns its issuer URL.
@@ -113,16 +113,20 @@ fn large_ca(dir: &Path) -> String {
 async fn mail_is_tested_on_every_node_and_a_stored_password_stays_with_its_server() {
     let mut trio = cluster();
     let (tls, manners) =
-        (trio.dir.path().join("node/tls"), Manners { tls: Tls::OnRequest, asks_password: true, ..PLAIN });
+        (trio.dir.path().join("node/tls"), SmtpBehavior { tls: Tls::OnRequest, asks_password: true, ..PLAIN });
     let (mut smtp, other) = (Smtp::start(&tls, manners).await, Smtp::start(&tls, manners).await);
     let (server, user) = (format!("server={}", smtp.url()), format!("user={}", ACCOUNT.0));
     let values = [server, user, large_ca(trio.dir.path()), "from=login@example.org".into(), "password=-".into()];
     assert_eq!(test(&trio, &with_prefix(&["mail"], &values), "a wrong password").0, ["failed"; 3]);
     assert_eq!(test(&trio, &with_prefix(&["mail"], &values), ACCOUNT.1).0, ["passed"; 3]);
     assert!(smtp.is_empty());
-    assert_eq!(trio.ends(0, &["settings", "show", "mail"], "", 0)["source"], "default", "a test saves nothing");
+    assert_eq!(
+        trio.run_expecting(0, &["settings", "show", "mail"], "", 0)["source"],
+        "default",
+        "a test saves nothing"
+    );
 
-    trio.ends(1, &with_prefix(&["settings", "set", "mail", "--wait", "all"], &values), ACCOUNT.1, 0);
+    trio.run_expecting(1, &with_prefix(&["settings", "set", "mail", "--wait", "all"], &values), ACCOUNT.1, 0);
     assert_eq!(test(&trio, &["mail", "--to", "eva@example.org"], "").0, ["passed"; 3]);
     assert!(smtp.next().await.to.contains("eva@example.org"));
     assert!(smtp.is_empty(), "only one node sends an email");
@@ -133,7 +137,7 @@ async fn mail_is_tested_on_every_node_and_a_stored_password_stays_with_its_serve
         &["mail", "--to", "eva"],
         &["pages", "--to", "a@b.example"],
     ] {
-        let output = trio.ask(0, &[&["settings", "test"], refused].concat(), "");
+        let output = trio.run(0, &[&["settings", "test"], refused].concat(), "");
         assert!(output.status.code() == Some(1) && output.stdout.is_empty(), "{refused:?}: {output:?}");
     }
 
@@ -178,11 +182,11 @@ async fn provider_test_checks_metadata_keys_and_client_credentials() {
 
 #[test]
 fn directory_test_checks_every_server_and_shows_mapped_groups() {
-    if !slapd::is_here() {
+    if !slapd::is_available() {
         return;
     }
     let trio = cluster();
-    let slapd = Slapd::start(&trio.dir.path().join("node/tls"), "", PEOPLE);
+    let slapd = Slapd::start(&trio.dir.path().join("node/tls"), "", USERS_LDIF);
     let ca = format!("ca=@{}", at(trio.dir.path(), "node/tls/ca.pem"));
     let values = [ca, format!("bind_dn={}", READER.0), "password=-".into()];
     let (urls, people) = (format!("urls={},{}", slapd.ldaps, slapd.ldap), "people=dc=example,dc=org");
@@ -209,16 +213,16 @@ fn directory_test_checks_every_server_and_shows_mapped_groups() {
 
 #[test]
 fn arguments_become_typed_values_and_secrets_are_never_printed() {
-    let solo = Solo::start("");
-    let set = |arguments: &[&str], input: &str| solo.tells(&[&["settings", "set"], arguments].concat(), input);
-    let values = |section: &str| solo.tells(&["settings", "show", section], "")["values"].take();
+    let solo = SingleNode::start("");
+    let set = |arguments: &[&str], input: &str| solo.run_json(&[&["settings", "set"], arguments].concat(), input);
+    let values = |section: &str| solo.run_json(&["settings", "show", section], "")["values"].take();
     let (logo, secret) = (at(solo.dir.path(), "logo.svg"), at(solo.dir.path(), "secret"));
     std::fs::write(&logo, "<svg xmlns=\"http://www.w3.org/2000/svg\"/>").expect("our directory");
     std::fs::write(&secret, format!("{CLIENT_SECRET}\n")).expect("our directory");
 
     set(&["pages", "name=Example Org", "help=42", &format!("logo=@{logo}")], "");
     assert_eq!((&values("pages")["name"], &values("pages")["help"]), (&json!("Example Org"), &json!("42")));
-    solo.tells(&["settings", "unset", "pages", "help", "logo"], "");
+    solo.run_json(&["settings", "unset", "pages", "help", "logo"], "");
     assert_eq!(values("pages"), json!({ "name": "Example Org" }));
 
     let from_file = format!("client_secret=@{secret}");
@@ -226,14 +230,14 @@ fn arguments_become_typed_values_and_secrets_are_never_printed() {
     set(&["upstream.work", "allowed_groups+=acme/a team,other", "allowed-groups-=other", "trust_email=no"], "");
     let work = values("upstream.work");
     assert_eq!((&work["title"], &work["allowed_groups"]), (&json!("Work"), &json!(["acme", "acme/a team"])));
-    let typed = solo.runs(&["settings", "set", "upstream.work", &format!("client_secret={CLIENT_SECRET}")], "");
+    let typed = solo.run(&["settings", "set", "upstream.work", &format!("client_secret={CLIENT_SECRET}")], "");
     assert!(typed.status.success() && String::from_utf8_lossy(&typed.stderr).contains("warning"), "{typed:?}");
     for arguments in [&["list"][..], &["show", "upstream.work"], &["set", "upstream.work", CLIENT_SECRET]] {
-        let output = solo.runs(&[&["settings"], arguments].concat(), "");
+        let output = solo.run(&[&["settings"], arguments].concat(), "");
         assert!(!String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).contains(CLIENT_SECRET));
     }
-    solo.tells(&["settings", "remove", "upstream.work"], "");
-    solo.refuses(&["settings", "show", "upstream.work"]);
+    solo.run_json(&["settings", "remove", "upstream.work"], "");
+    solo.run_failing(&["settings", "show", "upstream.work"]);
 
     for (arguments, code) in [
         (&["pages"][..], 2),
@@ -246,7 +250,7 @@ fn arguments_become_typed_values_and_secrets_are_never_printed() {
         (&["upstream.work", "--preset", "entra", "tenant=common"], 2),
         (&["pages", "accent=#ffffff"], 1),
     ] {
-        let output = solo.runs(&[&["settings", "set"], arguments].concat(), "");
+        let output = solo.run(&[&["settings", "set"], arguments].concat(), "");
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {output:?}");
     }
     assert_eq!(values("pages"), json!({ "name": "Example Org" }));
@@ -260,7 +264,7 @@ fn arguments_become_typed_values_and_secrets_are_never_printed() {
 
 #[test]
 fn every_preset_yields_valid_settings_and_has_translated_hints() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let listed: Value = serde_json::from_slice(&symbolon(&["--json", "settings", "presets"]).stdout).expect("JSON");
     assert_eq!(listed.as_array().map(Vec::len), Some(PRESETS.len()));
     for preset in PRESETS {
@@ -271,7 +275,7 @@ fn every_preset_yields_valid_settings_and_has_translated_hints() {
         arguments.extend(preset.required_keys.iter().map(|key| format!("{key}=a-value")));
         // The presets name servers that must not be contacted.
         arguments.extend((preset.section == "directory").then(|| format!("urls=ldaps://{}", free_address())));
-        assert_eq!(solo.tells(&with_prefix(&["settings", "set"], &arguments), "")["source"], "cluster");
+        assert_eq!(solo.run_json(&with_prefix(&["settings", "set"], &arguments), "")["source"], "cluster");
         let problem = preset.values("?").err();
         for message in preset.hints.iter().copied().chain(problem.as_deref()) {
             assert!(recognize(message).is_some(), "{message}");
@@ -283,7 +287,7 @@ fn every_preset_yields_valid_settings_and_has_translated_hints() {
 struct LinkLocalNames;
 
 impl Connector for LinkLocalNames {
-    fn resolve(&self, _host: &str) -> Pending<Vec<IpAddr>> {
+    fn resolve(&self, _host: &str) -> BoxFuture<Vec<IpAddr>> {
         Box::pin(std::future::ready(vec![IpAddr::from([169, 254, 0, 1])]))
     }
 }
@@ -291,7 +295,8 @@ impl Connector for LinkLocalNames {
 #[tokio::test]
 async fn test_refuses_a_name_with_a_link_local_address_before_it_connects() {
     let replace = |ports: &mut Ports| ports.connector = Arc::new(LinkLocalNames);
-    let world = World::begin_on(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")], Gate::default(), replace).await;
+    let world =
+        TestNode::spawn_with(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")], WriteGate::default(), replace).await;
     world.ready().await;
     world.login("alice", "alice123").await.expect(200);
     for (section, values) in [
@@ -307,13 +312,13 @@ async fn test_refuses_a_name_with_a_link_local_address_before_it_connects() {
 
 #[test]
 fn adopt_copies_the_sections_of_the_file() {
-    let solo = Solo::start("[pages]\nname = \"From the file\"");
-    solo.refuses(&["settings", "set", "pages", "name=Other"]);
-    let adopted = solo.tells(&["settings", "adopt"], "");
+    let solo = SingleNode::start("[pages]\nname = \"From the file\"");
+    solo.run_failing(&["settings", "set", "pages", "name=Other"]);
+    let adopted = solo.run_json(&["settings", "adopt"], "");
     assert_eq!(
         (&adopted["changed"], &adopted["sections"][0]["section"]),
         (&json!(true), &json!("pages")),
         "{adopted}"
     );
-    assert_eq!(solo.tells(&["settings", "adopt", "pages"], "")["changed"], false);
+    assert_eq!(solo.run_json(&["settings", "adopt", "pages"], "")["changed"], false);
 }

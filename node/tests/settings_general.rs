@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::common::solo::Solo;
+use crate::common::solo::SingleNode;
 use crate::common::trio::eventually;
 
 fn files(directory: &Path) -> Vec<PathBuf> {
@@ -20,17 +20,17 @@ pub fn first_backup(directory: &Path) -> String {
     find().expect("a backup").display().to_string()
 }
 
-fn has_alarm(solo: &Solo) -> bool {
-    solo.tells(&["status"], "").to_string().contains("backup_failed")
+fn has_alarm(solo: &SingleNode) -> bool {
+    solo.run_json(&["status"], "").to_string().contains("backup_failed")
 }
 
 #[test]
 fn retention_deletes_only_the_nodes_own_scheduled_backups() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let directory = solo.dir.path().join("solo/data/backups");
-    solo.tells(&["settings", "set", "backups", "interval_hours=24"], "");
+    solo.run_json(&["settings", "set", "backups", "interval_hours=24"], "");
     let backup = first_backup(&directory);
-    assert_eq!(solo.tells(&["backup", "--verify", &backup], "")["signature_verified"], true);
+    assert_eq!(solo.run_json(&["backup", "--verify", &backup], "")["signature_verified"], true);
 
     let own = |rest: &str| PathBuf::from(format!("{}-{rest}", backup.rsplit_once('-').unwrap().0));
     let (expired, of_peer) = (own("20200102T000000Z.tar"), directory.join("scheduled-peer-20200101T000000Z.tar"));
@@ -38,7 +38,7 @@ fn retention_deletes_only_the_nodes_own_scheduled_backups() {
         [own("20200103T000000Z.tar"), own("copy-20200101T000000Z.tar"), own("20200101T000000Z.tar.gz"), of_peer];
     kept.iter().chain([&expired]).for_each(|path| fs::write(path, "").unwrap());
     fs::create_dir(own("20200101T000000Z.tar")).unwrap();
-    solo.tells(&["settings", "set", "backups", "keep=2"], "");
+    solo.run_json(&["settings", "set", "backups", "keep=2"], "");
     eventually("the oldest backup is deleted", || !expired.exists());
     assert_eq!(files(&directory).len(), kept.len() + 2);
     assert!(!has_alarm(&solo));
@@ -47,38 +47,38 @@ fn retention_deletes_only_the_nodes_own_scheduled_backups() {
 #[test]
 fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
     let options = "[node]\nbackup_dir = \"copies\"\nbackup_key_file = \"backup.key\"";
-    let solo = Solo::start_with(|text, _| text.replace("[node]", options));
-    solo.tells(&["settings", "set", "backups", "interval_hours=24"], "");
+    let solo = SingleNode::start_with(|text, _| text.replace("[node]", options));
+    solo.run_json(&["settings", "set", "backups", "interval_hours=24"], "");
     eventually("the alarm is raised", || has_alarm(&solo));
-    solo.refuses(&["settings", "test", "backups"]);
+    solo.run_failing(&["settings", "test", "backups"]);
 
     let key = solo.dir.path().join("solo/backup.key");
     fs::write(&key, "correct horse battery\n").unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
-    solo.tells(&["settings", "set", "backups", "interval_hours=12"], "");
+    solo.run_json(&["settings", "set", "backups", "interval_hours=12"], "");
     let backup = first_backup(&solo.dir.path().join("solo/copies"));
     eventually("the alarm ends", || !has_alarm(&solo));
-    let verified = solo.tells(&["backup", "--verify", &backup, "--key-file", key.to_str().unwrap()], "");
+    let verified = solo.run_json(&["backup", "--verify", &backup, "--key-file", key.to_str().unwrap()], "");
     assert!(verified["backup"]["sealed"].is_string());
 }
 
 #[test]
 fn apply_restores_a_restriction_and_keeps_a_stricter_default() {
-    let solo = Solo::start("");
+    let solo = SingleNode::start("");
     let directory = solo.dir.path().join("files");
     fs::create_dir(&directory).unwrap();
     let apply = |text: &str| {
         fs::write(directory.join("main.toml"), format!("name = \"main\"\n[groups.staff]\n{text}")).unwrap();
-        solo.tells(&["apply", directory.to_str().unwrap(), "--yes", "--delete", "--allow-mass-removal"], "");
+        solo.run_json(&["apply", directory.to_str().unwrap(), "--yes", "--delete", "--allow-mass-removal"], "");
         let value = |section: &str, key: &str| -> Value {
-            solo.tells(&["settings", "show", section], "")["values"][key].take()
+            solo.run_json(&["settings", "show", section], "")["values"][key].take()
         };
         json!([value("accounts", "allow_email_change"), value("audit", "retention_days")])
     };
     let text = "[settings.accounts]\nallow_email_change = false\n[settings.audit]\nretention_days = 90\n";
     assert_eq!(apply(text), json!([false, 90]));
     for section in ["accounts", "audit"] {
-        solo.tells(&["settings", "remove", section], "");
+        solo.run_json(&["settings", "remove", section], "");
     }
     assert_eq!(apply(text), json!([false, 365]));
     assert_eq!(apply(""), json!([true, 365]));

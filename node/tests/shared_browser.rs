@@ -3,28 +3,28 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{World, directory};
-use crate::factors::turn_on;
+use crate::common::{TestNode, directory};
+use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;
 
 pub const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 pub const NEW_PASSWORD: &str = "a long new password";
 
 /// A node on which alice is signed in through the API.
-pub async fn world() -> World {
-    let world = World::of(directory(), &OPTIONS).await;
+pub async fn world() -> TestNode {
+    let world = TestNode::start_in(directory(), &OPTIONS).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
 /// Creates an `invitation` or `reset` link without emailing it, and returns its path.
-pub async fn link(world: &World, user: &str, purpose: &str) -> String {
+pub async fn link(world: &TestNode, user: &str, purpose: &str) -> String {
     let made = world.json("POST", &format!("/api/admin/users/{user}/{purpose}?mail=false"), None).await;
     made.expect(201).json()["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link").to_owned()
 }
 
 /// Adds a user without a password, and returns the path of their invitation.
-pub async fn invite(world: &World, user: &str) -> String {
+pub async fn invite(world: &TestNode, user: &str) -> String {
     world.json("POST", "/api/admin/users", Some(json!({ "username": user }))).await.expect(201);
     link(world, user, "invitation").await
 }
@@ -43,7 +43,7 @@ pub async fn create_passkey(browser: &mut Browser<'_>, path: &str, query: &str, 
     added["next"].as_str().expect("an address").to_owned()
 }
 
-async fn user(world: &World, name: &str) -> Value {
+async fn user(world: &TestNode, name: &str) -> Value {
     world.json("GET", &format!("/api/admin/users/{name}"), None).await.expect(200).json()
 }
 
@@ -148,7 +148,7 @@ async fn second_factor_page_does_not_complete_the_sign_in_of_another_user() {
         if name == "alice" {
             create_passkey(&mut own, "/ui/account/passkeys", "", &mut key).await;
         }
-        codes = turn_on(&mut own).await.1;
+        codes = enroll_totp(&mut own).await.1;
     }
     let mut browser = Browser::new(&world);
     let redirect = browser.password("bob").await.expect(303);

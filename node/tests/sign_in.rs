@@ -1,27 +1,27 @@
-//! A person signs in for an app with a browser, and the app gets tokens. Each step is what a browser or an app would send.
+//! The authorization code flow over HTTP: a user signs in with a browser, and the app receives tokens.
 
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
 
-use crate::common::{Answer, FORM, World};
+use crate::common::{FORM, TestNode, TestResponse};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const APP: &str = "https://app.example/back";
-const BYE: &str = "https://app.example/bye";
-const OURS: &str = "https://id.example";
+const POST_LOGOUT_URI: &str = "https://app.example/bye";
+const OWN_ORIGIN: &str = "https://id.example";
 
 /// A browser that keeps the session cookie.
 struct Browser<'a> {
-    world: &'a World,
+    world: &'a TestNode,
     cookie: Option<String>,
     /// The `Origin` of a form on the page that is shown: a browser names none if the page forbids referrers (Fetch, section 3.2).
     origin: &'static str,
 }
 
 impl Browser<'_> {
-    async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> Answer {
+    async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> TestResponse {
         let request = match &self.cookie {
             Some(cookie) => request.header("cookie", cookie),
             None => request,
@@ -30,30 +30,29 @@ impl Browser<'_> {
         if let Some(cookie) = answer.header("set-cookie").split(';').next().filter(|cookie| !cookie.is_empty()) {
             self.cookie = Some(cookie.to_owned());
         }
-        self.origin = if answer.header("referrer-policy") == "no-referrer" { "null" } else { OURS };
+        self.origin = if answer.header("referrer-policy") == "no-referrer" { "null" } else { OWN_ORIGIN };
         answer
     }
 
-    async fn get(&mut self, path: &str) -> Answer {
+    async fn get(&mut self, path: &str) -> TestResponse {
         self.send(Request::get(path), String::new()).await
     }
 
-    async fn post(&mut self, path: &str, form: String) -> Answer {
+    async fn post(&mut self, path: &str, form: String) -> TestResponse {
         let request = Request::post(path).header("content-type", FORM).header("host", "id.example");
         self.send(request.header("origin", self.origin), form).await
     }
 
-    async fn sign_in(&mut self, request: &str, user: &str, password: &str) -> Answer {
+    async fn sign_in(&mut self, request: &str, user: &str, password: &str) -> TestResponse {
         let form = [("request", request), ("username", user), ("password", password)];
         let form = serde_urlencoded::to_string(form).expect("pairs");
         self.post("/ui/sign-in", form).await
     }
 }
 
-/// A web app with a secret, and the query with which it sends people here.
-async fn app(world: &World) -> (String, String, String) {
-    let profile =
-        json!({ "client_name": "Orders <Desk>", "redirect_uris": [APP], "post_logout_redirect_uris": [BYE] });
+/// Registers a confidential web app, and builds the query of its authorization request.
+async fn app(world: &TestNode) -> (String, String, String) {
+    let profile = json!({ "client_name": "Orders <Desk>", "redirect_uris": [APP], "post_logout_redirect_uris": [POST_LOGOUT_URI] });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     assert_eq!(
         created["grant_types"],
@@ -75,10 +74,10 @@ async fn app(world: &World) -> (String, String, String) {
 
 #[tokio::test]
 async fn a_web_app_learns_who_signed_in() {
-    let world = World::plain().await;
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret, query) = app(&world).await;
-    let mut browser = Browser { world: &world, cookie: None, origin: OURS };
+    let mut browser = Browser { world: &world, cookie: None, origin: OWN_ORIGIN };
 
     let first = browser.get(&format!("/authorize?{query}")).await.expect(303);
     let page = first.header("location").to_owned();
@@ -93,7 +92,8 @@ async fn a_web_app_learns_who_signed_in() {
     assert!(String::from_utf8_lossy(&wrong.body).contains("Incorrect user name or password"));
     let right = browser.sign_in(&query, "bob", "alice123").await.expect(200);
     assert!(right.header("set-cookie").contains("SameSite=Lax"));
-    // The page goes on by itself: a redirect would count as part of the form, and browsers would stop it at the app.
+    // The page navigates by itself, because browsers treat a redirect as part of the form submission and would block
+    // it at the app.
     let html = String::from_utf8_lossy(&right.body).replace("&#38;", "&");
     let (_, next) = html.split_once("content=\"0;url=").expect("it goes on");
     let back = browser.get(next.split('"').next().expect("an address")).await.expect(303);
@@ -120,7 +120,7 @@ async fn a_web_app_learns_who_signed_in() {
 
     // An app sends people to sign out too. Without an ID token of this session they must confirm, and stay here.
     let farewell = |more: &[(&str, &str)]| {
-        let query = [("client_id", id.as_str()), ("post_logout_redirect_uri", BYE), ("state", "a b")];
+        let query = [("client_id", id.as_str()), ("post_logout_redirect_uri", POST_LOGOUT_URI), ("state", "a b")];
         serde_urlencoded::to_string([&query[..], more].concat()).expect("pairs")
     };
     let posted =
@@ -131,7 +131,7 @@ async fn a_web_app_learns_who_signed_in() {
     let hint = tokens["id_token"].as_str().expect("it is text");
     let sent = browser.send(posted(), farewell(&[("id_token_hint", hint)])).await.expect(303);
     let left = browser.get(sent.header("location")).await.expect(303);
-    assert_eq!(left.header("location"), format!("{BYE}?state=a+b"));
+    assert_eq!(left.header("location"), format!("{POST_LOGOUT_URI}?state=a+b"));
     assert!(left.header("set-cookie").contains("Max-Age=0"));
     assert!(
         browser.get(&format!("/authorize?{query}")).await.expect(303).header("location").starts_with("/ui/sign-in")
@@ -139,8 +139,8 @@ async fn a_web_app_learns_who_signed_in() {
 }
 
 #[tokio::test]
-async fn guessing_ends_soon_and_locks_nobody_out_who_was_there_before() {
-    let world = World::plain().await;
+async fn password_guessing_is_limited_without_locking_out_known_browsers() {
+    let world = TestNode::plain().await;
     let known = world.login("alice", "alice123").await.expect(200);
     let mut known =
         known.headers.get_all("set-cookie").iter().filter_map(|cookie| cookie.to_str().ok()?.split(';').next());
@@ -164,11 +164,11 @@ async fn guessing_ends_soon_and_locks_nobody_out_who_was_there_before() {
 }
 
 #[tokio::test]
-async fn foreign_pages_and_broken_links_get_nowhere() {
-    let world = World::plain().await;
+async fn cross_site_requests_and_invalid_links_are_rejected() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (_, _, query) = app(&world).await;
-    let mut browser = Browser { world: &world, cookie: None, origin: OURS };
+    let mut browser = Browser { world: &world, cookie: None, origin: OWN_ORIGIN };
     let foreign = query.replace("app.example", "evil.example");
     let page = browser.get(&format!("/authorize?{foreign}")).await.expect(400);
     assert!(String::from_utf8_lossy(&page.body).contains("the redirect URI is not registered"));
@@ -193,7 +193,7 @@ async fn foreign_pages_and_broken_links_get_nowhere() {
     assert!(refused.header("access-control-expose-headers").contains("dpop-nonce"));
     assert_eq!(from_page("GET", "/jwks").await.expect(200).header("access-control-allow-origin"), "*");
     assert_eq!(from_page("OPTIONS", "/api/auth/session").await.header("access-control-allow-origin"), "");
-    let plain = World::get(&world, "/userinfo").await.expect(401);
+    let plain = TestNode::get(&world, "/userinfo").await.expect(401);
     assert!(plain.header("www-authenticate").starts_with("Bearer realm=\"http"), "{plain:?}");
     for scheme in ["Bearer", "DPoP"] {
         let forged = Request::get("/userinfo").header("authorization", format!("{scheme} forged"));
@@ -203,29 +203,29 @@ async fn foreign_pages_and_broken_links_get_nowhere() {
 }
 
 #[tokio::test]
-async fn whoever_signs_out_without_a_token_of_their_session_finds_a_link_to_the_app() {
-    let world = World::plain().await;
+async fn sign_out_without_a_matching_id_token_offers_a_link_to_the_app() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, _, query) = app(&world).await;
-    let mut browser = Browser { world: &world, cookie: None, origin: OURS };
+    let mut browser = Browser { world: &world, cookie: None, origin: OWN_ORIGIN };
     browser.get(&format!("/ui/sign-in?{query}")).await.expect(200);
     browser.sign_in(&query, "bob", "alice123").await.expect(200);
     let leave = |to: &str| {
         serde_urlencoded::to_string([("client_id", id.as_str()), ("post_logout_redirect_uri", to)]).expect("pairs")
     };
-    for (to, is_linked) in [(BYE, true), ("https://evil.example/", false)] {
+    for (to, is_linked) in [(POST_LOGOUT_URI, true), ("https://evil.example/", false)] {
         browser.get(&format!("/ui/sign-out?{}", leave(to))).await.expect(200);
         let form = serde_urlencoded::to_string([("request", leave(to))]).expect("a pair");
         let last = browser.post("/ui/sign-out", form).await.expect(200);
         let html = String::from_utf8_lossy(&last.body);
         assert!(html.contains("You are signed out") && !html.contains("evil.example"), "{html}");
-        assert_eq!(html.contains(&format!("href=\"{BYE}\"")), is_linked, "{html}");
+        assert_eq!(html.contains(&format!("href=\"{POST_LOGOUT_URI}\"")), is_linked, "{html}");
     }
 }
 
 #[tokio::test]
-async fn a_refused_request_leaves_a_line_that_says_what_would_mend_it() {
-    let world = World::plain().await;
+async fn rejected_request_is_audited_with_a_remedy() {
+    let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, _, query) = app(&world).await;
     let without_pkce = query.split("&code_challenge").next().expect("a query");

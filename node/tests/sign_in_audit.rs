@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 use symbolon_core::login::totp;
 use symbolon_core::time::Wall;
 
-use crate::common::World;
+use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
-use crate::factors::turn_on;
+use crate::factors::enroll_totp;
 use crate::link_journeys::{self, command};
 use crate::shared_browser::{NEW_PASSWORD, create_passkey, world};
 use crate::software_key::SoftwareKey;
 
-async fn entries(world: &World, query: &str) -> Vec<Value> {
+async fn entries(world: &TestNode, query: &str) -> Vec<Value> {
     let log = world.json("GET", &format!("/api/admin/audit?{query}"), None).await.expect(200).json();
     log["lines"].as_array().expect("lines").clone()
 }
@@ -31,7 +31,7 @@ async fn sign_in_with_a_code_or_passkey_has_one_entry_that_names_the_user() {
     let (mut browser, mut key) = (Browser::new(&world), SoftwareKey::new(7, "id.example"));
     browser.password("bob").await.expect(200);
     create_passkey(&mut browser, "/ui/account/passkeys", "", &mut key).await;
-    let (secret, codes) = turn_on(&mut browser).await;
+    let (secret, codes) = enroll_totp(&mut browser).await;
     let (app_code, recovery_code) = (next_code(&secret), codes[0].as_str());
     // A recovery code also changes the account, which is a second entry.
     for (has_password, code, count) in

@@ -8,30 +8,30 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{PATIENCE, World, directory};
-use crate::factors::turn_on;
+use crate::common::{TEST_TIMEOUT, TestNode, directory};
+use crate::factors::enroll_totp;
 use crate::shared_browser::{NEW_PASSWORD, link, open};
 use crate::software_key::SoftwareKey;
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-const BYE: &str = "https://wiki.example/bye";
+const POST_LOGOUT_URI: &str = "https://wiki.example/bye";
 const SECRET: &str = "a-secret-that-an-administrator-gave";
 
 /// A node with the app `wiki`, which also owns the tokens of `/api/login`.
-async fn world() -> World {
+async fn world() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "wiki"),
     ];
-    let world = World::of(directory(), &options).await;
+    let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let app = json!({
         "client_id": "wiki",
         "client_secret": SECRET,
         "client_name": "Wiki",
         "redirect_uris": ["https://wiki.example/back"],
-        "post_logout_redirect_uris": [BYE],
+        "post_logout_redirect_uris": [POST_LOGOUT_URI],
     });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     world
@@ -48,7 +48,7 @@ async fn open_app(browser: &mut Browser<'_>) -> Value {
     browser.world.form("/token", None, &form).await.expect(200).json()
 }
 
-async fn refreshes(world: &World, tokens: &Value) -> bool {
+async fn refreshes(world: &TestNode, tokens: &Value) -> bool {
     let token = tokens["refresh_token"].as_str().expect("a refresh token");
     let form = format!("grant_type=refresh_token&refresh_token={token}&client_id=wiki&client_secret={SECRET}");
     world.form("/token", None, &form).await.status == 200
@@ -74,8 +74,9 @@ async fn verify_continuation(browser: &mut Browser<'_>, sign_in: impl AsyncFnOnc
     assert!(refreshes(browser.world, &tokens).await);
     let mut renewed = copy(browser);
     let hint = tokens["id_token"].as_str().expect("an ID token");
-    let left = browser.get(&format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={BYE}")).await;
-    assert_eq!(left.header("location"), BYE);
+    let left =
+        browser.get(&format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={POST_LOGOUT_URI}")).await;
+    assert_eq!(left.header("location"), POST_LOGOUT_URI);
     assert!(!refreshes(browser.world, &tokens).await);
     assert!(!is_signed_in(&mut former).await && !is_signed_in(&mut renewed).await);
 }
@@ -106,7 +107,7 @@ async fn every_sign_in_method_continues_the_session() {
     .await;
 
     bob.password("bob").await.expect(200);
-    let (_, codes) = turn_on(&mut bob).await;
+    let (_, codes) = enroll_totp(&mut bob).await;
     verify_continuation(&mut bob, async |bob| {
         bob.password("bob").await.expect(303);
         bob.post("/ui/sign-in/second", &[("request", "to=/ui/account"), ("code", &codes[0])]).await.expect(200);
@@ -147,7 +148,7 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     alice.password("alice").await.expect(200);
     bob.password("bob").await.expect(200);
-    let (tokens, offered) = (open_app(&mut bob).await, format!("{BYE}/"));
+    let (tokens, offered) = (open_app(&mut bob).await, format!("{POST_LOGOUT_URI}/"));
     let hint = tokens["id_token"].as_str().expect("an ID token");
     let request = format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={offered}");
     bob.get(&request).await.expect(200);
@@ -161,7 +162,7 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
             }
         }
     };
-    let line = tokio::time::timeout(PATIENCE, audited).await.expect("the rejection is audited");
+    let line = tokio::time::timeout(TEST_TIMEOUT, audited).await.expect("the rejection is audited");
     assert_eq!(line["subject"], "wiki");
     assert_eq!(line["details"]["message"]["id"], "post_logout_redirect_uri_not_registered");
     assert!(line["refused"].as_str().is_some_and(|why| why.contains(&offered)), "{line}");
@@ -172,7 +173,7 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
     alice.post(trial, &[("after_sign_out", &offered)]).await.expect(303);
     assert!(!html(&alice.get(trial).await.expect(200)).contains(&button));
     let profile = world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json();
-    assert_eq!(profile["post_logout_redirect_uris"], json!([BYE, offered]));
+    assert_eq!(profile["post_logout_redirect_uris"], json!([POST_LOGOUT_URI, offered]));
     assert_eq!(bob.get(&request).await.header("location"), offered);
 }
 

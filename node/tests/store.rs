@@ -1,32 +1,33 @@
-//! The store: what was reported as written is there after reopening, one process has it, and a strange file is refused.
+//! The SQLite store: acknowledged writes survive reopening, only one process can open it, and an unrecognized file is
+//! rejected.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::replica::{Auditor, IdentityKeys, Row, Table, WriteId};
+use symbolon_core::replica::{IdentityKeys, Row, StoreVerifier, Table, WriteId};
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::{Past, Report, Storage, Store, StoreError};
+use symbolon_server::runtime::ports::{AuditSearch, Storage, Store, StoreError, StoreReport};
 use symbolon_server::storage::store::SqliteStorage;
 use tokio::sync::mpsc;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Opened {
+struct OpenStore {
     store: Box<dyn Store>,
     rows: Vec<Row>,
-    reports: mpsc::UnboundedReceiver<Report>,
+    reports: mpsc::UnboundedReceiver<StoreReport>,
 }
 
 fn storage(path: &Path) -> SqliteStorage {
     SqliteStorage::new(path.to_owned(), path.with_extension("peers"), Arc::new(SystemClock::default()))
 }
 
-fn open(path: &Path) -> Result<Opened, StoreError> {
+fn open(path: &Path) -> Result<OpenStore, StoreError> {
     let (sender, reports) = mpsc::unbounded_channel();
     let (store, _) = storage(path).open(sender)?;
-    Ok(Opened { store, rows: rows(path).expect("it is open"), reports })
+    Ok(OpenStore { store, rows: rows(path).expect("it is open"), reports })
 }
 
 /// The rows that anybody with read access to the file can see.
@@ -41,31 +42,31 @@ fn rows(path: &Path) -> rusqlite::Result<Vec<Row>> {
     Ok(rows)
 }
 
-fn auditor() -> Auditor {
+fn auditor() -> StoreVerifier {
     let crypto = symbolon_server::crypto::provider::production();
-    Auditor::new(crypto.clone(), IdentityKeys::generate(&crypto))
+    StoreVerifier::new(crypto.clone(), IdentityKeys::generate(&crypto))
 }
 
 fn put(table: Table, key: &[u8], value: &[u8]) -> Row {
     Row { table, key: key.to_vec(), value: Some(value.to_vec()) }
 }
 
-async fn report(opened: &mut Opened) -> Report {
-    tokio::time::timeout(PATIENCE, opened.reports.recv()).await.expect("in time").expect("the store lives")
+async fn report(opened: &mut OpenStore) -> StoreReport {
+    tokio::time::timeout(TIMEOUT, opened.reports.recv()).await.expect("in time").expect("the store lives")
 }
 
-async fn written(opened: &mut Opened, id: u64) {
+async fn expect_written(opened: &mut OpenStore, id: u64) {
     loop {
         match report(opened).await {
-            Report::Written(WriteId(written)) if written >= id => return,
-            Report::Written(_) => {}
+            StoreReport::Written(WriteId(written)) if written >= id => return,
+            StoreReport::Written(_) => {}
             other => panic!("{other:?}"),
         }
     }
 }
 
 #[tokio::test]
-async fn whoever_waits_for_lines_of_the_trail_finds_the_last() {
+async fn waiting_for_audit_writes_makes_the_last_entry_visible() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let opened = open(&path).expect("a fresh store");
@@ -74,12 +75,12 @@ async fn whoever_waits_for_lines_of_the_trail_finds_the_last() {
         opened.store.note(put(Table::Audit, &number.to_be_bytes(), number.to_string().as_bytes()));
     }
     opened.store.noted().await;
-    let lines = storage(&path).past(&Past { limit: 1, ..Past::default() }).expect("it is open");
+    let lines = storage(&path).past(&AuditSearch { limit: 1, ..AuditSearch::default() }).expect("it is open");
     assert_eq!(lines, [(10_000, 10_000, b"10000".to_vec())]);
 }
 
 #[tokio::test]
-async fn what_was_written_is_there_after_reopening() {
+async fn committed_rows_survive_reopening() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let mut store = open(&path).expect("a fresh store");
@@ -89,7 +90,7 @@ async fn what_was_written_is_there_after_reopening() {
         WriteId(2),
         vec![put(Table::Meta, b"k", b"new"), Row { value: None, ..put(Table::Cells, b"k", b"") }],
     );
-    written(&mut store, 2).await;
+    expect_written(&mut store, 2).await;
     store.store.close().await;
 
     let store = open(&path).expect("it was closed");
@@ -111,7 +112,7 @@ async fn many_writes_share_few_syncs_and_are_reported_in_order() {
     }
     let (mut last, mut groups) = (0, 0);
     while last < WRITES {
-        let Report::Written(WriteId(id)) = report(&mut store).await else { panic!("the disk is fine") };
+        let StoreReport::Written(WriteId(id)) = report(&mut store).await else { panic!("the disk is fine") };
         assert!(id > last);
         (last, groups) = (id, groups + 1);
     }
@@ -128,7 +129,7 @@ async fn a_commit_waits_for_the_write_lock_of_another_program() {
     store.store.commit(WriteId(1), vec![put(Table::Cells, b"k", b"v")]);
     tokio::time::sleep(Duration::from_millis(100)).await;
     drop(other);
-    written(&mut store, 1).await;
+    expect_written(&mut store, 1).await;
 }
 
 /// The files of an open store are what a killed process would leave.
@@ -140,7 +141,7 @@ async fn a_killed_process_loses_nothing_that_was_reported() {
     for id in 1..=50u64 {
         store.store.commit(WriteId(id), vec![put(Table::Cells, &id.to_be_bytes(), b"value")]);
     }
-    written(&mut store, 50).await;
+    expect_written(&mut store, 50).await;
     let crashed = dir.path().join("crashed.db");
     std::fs::copy(&path, &crashed).expect("a copy");
     std::fs::copy(dir.path().join("symbolon.db-wal"), dir.path().join("crashed.db-wal"))
@@ -149,7 +150,7 @@ async fn a_killed_process_loses_nothing_that_was_reported() {
 }
 
 #[tokio::test]
-async fn a_second_process_is_told_so() {
+async fn second_process_gets_a_lock_error() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let first = open(&path).expect("the first has it");
@@ -172,7 +173,7 @@ async fn a_newer_schema_is_refused_untouched() {
 }
 
 #[tokio::test]
-async fn a_readable_file_and_a_file_that_is_no_database_are_refused() {
+async fn overly_readable_and_non_database_files_are_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     open(&path).expect("a fresh store").store.close().await;
@@ -198,7 +199,7 @@ async fn a_refusing_disk_is_reported_once_and_nothing_is_written_after() {
     drop(connection);
     let mut store = open(&path).expect("it reads");
     store.store.commit(WriteId(1), vec![put(Table::Marks, b"k", b"v")]);
-    assert!(matches!(report(&mut store).await, Report::Failed(_)));
+    assert!(matches!(report(&mut store).await, StoreReport::Failed(_)));
     store.store.commit(WriteId(2), vec![put(Table::Meta, b"k", b"v")]);
     store.store.close().await;
     assert!(store.reports.try_recv().is_err(), "it is said once");
@@ -206,14 +207,14 @@ async fn a_refusing_disk_is_reported_once_and_nothing_is_written_after() {
 }
 
 #[tokio::test]
-async fn a_scrub_tells_a_sound_file_and_unsound_data_is_moved_aside() {
+async fn scrub_passes_an_intact_file_and_damaged_data_is_moved_aside() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let mut store = open(&path).expect("a fresh store");
     store.store.commit(WriteId(1), vec![put(Table::Secrets, b"k", b"v")]);
-    written(&mut store, 1).await;
+    expect_written(&mut store, 1).await;
     store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, Report::Scrubbed { sound: true });
+    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: true });
     store.store.close().await;
     let lies = storage(&path).set_aside().expect("nobody has it open");
     assert!(lies.contains("symbolon.db.unsound-"), "{lies}");
@@ -222,13 +223,13 @@ async fn a_scrub_tells_a_sound_file_and_unsound_data_is_moved_aside() {
 }
 
 #[tokio::test]
-async fn the_scrub_tells_a_file_that_was_overwritten() {
+async fn scrub_detects_an_overwritten_file() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let mut store = open(&path).expect("a fresh store");
     let rows = (0..500_u16).map(|i| put(Table::Secrets, &i.to_be_bytes(), &[7; 200])).collect();
     store.store.commit(WriteId(1), rows);
-    written(&mut store, 1).await;
+    expect_written(&mut store, 1).await;
     store.store.close().await;
     let mut store = open(&path).expect("it was closed");
     let file = std::fs::OpenOptions::new().write(true).open(&path).expect("our file");
@@ -237,7 +238,7 @@ async fn the_scrub_tells_a_file_that_was_overwritten() {
         std::os::unix::fs::FileExt::write_all_at(&file, &[0xa5; 4096], page).expect("our file");
     }
     store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, Report::Scrubbed { sound: false });
+    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: false });
     store.store.close().await;
 }
 
@@ -248,7 +249,7 @@ async fn pinned_peers_outlive_the_database() {
     let mut store = open(&path).expect("a fresh store");
     let peers = vec![put(Table::Pinned, b"one", b"first"), put(Table::Pinned, b"two", b"second")];
     store.store.commit(WriteId(1), [peers.clone(), vec![put(Table::Cells, b"k", b"v")]].concat());
-    written(&mut store, 1).await;
+    expect_written(&mut store, 1).await;
     store.store.close().await;
     for file in ["symbolon.db", "symbolon.db-wal", "symbolon.db-shm"] {
         std::fs::remove_file(dir.path().join(file)).ok();
@@ -257,7 +258,7 @@ async fn pinned_peers_outlive_the_database() {
     let mut store = open(&path).expect("a fresh store");
     assert_eq!(store.rows, peers, "the peers, and nothing else");
     store.store.commit(WriteId(1), vec![put(Table::Pinned, b"one", b"moved")]);
-    written(&mut store, 1).await;
+    expect_written(&mut store, 1).await;
     store.store.close().await;
     let store = open(&path).expect("it was closed");
     assert_eq!(store.rows, [put(Table::Pinned, b"one", b"moved"), put(Table::Pinned, b"two", b"second")]);
@@ -268,16 +269,16 @@ async fn pinned_peers_outlive_the_database() {
 }
 
 #[tokio::test]
-async fn the_scrub_reads_what_the_rows_say() {
+async fn scrub_validates_row_contents() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let mut store = open(&path).expect("a fresh store");
     store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, Report::Scrubbed { sound: true });
+    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: true });
     store.store.commit(WriteId(1), vec![put(Table::Cells, b"k", b"no cell")]);
-    written(&mut store, 1).await;
+    expect_written(&mut store, 1).await;
     store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, Report::Scrubbed { sound: false });
+    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: false });
     store.store.close().await;
 }
 

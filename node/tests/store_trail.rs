@@ -1,4 +1,4 @@
-//! Searches in the audit trail find the same lines as somebody who reads all of it, also while the trail grows.
+//! Audit log searches return the same entries as a full scan, even while the log grows.
 
 use std::sync::Arc;
 
@@ -6,19 +6,19 @@ use symbolon_core::replica::{Row, Table};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::{Authors, Past, Storage, Store};
+use symbolon_server::runtime::ports::{AuditSearch, OriginFilter, Storage, Store};
 use symbolon_server::storage::store::{Database, SqliteStorage};
 use tokio::sync::mpsc;
 
-/// Names that are rare in the trail: short ones, and some that JSON escapes.
-const RARE: [&str; 6] = ["e", "al", "eva", "jörg müller", r#"a "quoted" \name"#, "tom.rossi.6@example.org"];
+/// Names that are rare in the audit log: short ones, and some that JSON escapes.
+const RARE_NAMES: [&str; 6] = ["e", "al", "eva", "jörg müller", r#"a "quoted" \name"#, "tom.rossi.6@example.org"];
 
 /// A line with its time.
-type Written = (i64, AuditEntry);
+type TimedEntry = (i64, AuditEntry);
 
-fn line(number: usize) -> Written {
+fn line(number: usize) -> TimedEntry {
     let name = |step: usize| match number % step {
-        0 => RARE[number / step % RARE.len()].to_owned(),
+        0 => RARE_NAMES[number / step % RARE_NAMES.len()].to_owned(),
         _ => format!("p{number}"),
     };
     let mut line = AuditEntry { actor: format!("user {}", name(211)), subject: name(193), ..AuditEntry::default() };
@@ -32,12 +32,12 @@ fn line(number: usize) -> Written {
     (10 * (number % 1700) as i64, line)
 }
 
-fn matches(past: &Past, id: i64, (at_ms, line): &Written) -> bool {
+fn matches(past: &AuditSearch, id: i64, (at_ms, line): &TimedEntry) -> bool {
     let is_proven = line.session.is_some() && past.proven.as_ref() == Some(&line.subject);
     let (is_of_authors, made_ms) = match past.authors {
-        Authors::All => (true, *at_ms),
-        Authors::This => (line.node.is_none(), *at_ms),
-        Authors::Others(_) => (line.node.is_some(), line.written_ms.map_or(*at_ms, |ms| ms as i64)),
+        OriginFilter::All => (true, *at_ms),
+        OriginFilter::This => (line.node.is_none(), *at_ms),
+        OriginFilter::Others(_) => (line.node.is_some(), line.written_ms.map_or(*at_ms, |ms| ms as i64)),
     };
     is_of_authors
         && past.before.is_none_or(|before| id < before)
@@ -49,29 +49,29 @@ fn matches(past: &Past, id: i64, (at_ms, line): &Written) -> bool {
             || past.acting.as_ref() == Some(&line.actor))
 }
 
-fn searches() -> Vec<Past> {
-    let all = Past { limit: 200, ..Past::default() };
-    let mut searches = vec![all.clone(), Past { limit: 0, ..all.clone() }];
-    for text in RARE.into_iter().chain(["p1234", "p127", "p128", "rossi", "ör", "nobody"]) {
+fn searches() -> Vec<AuditSearch> {
+    let all = AuditSearch { limit: 200, ..AuditSearch::default() };
+    let mut searches = vec![all.clone(), AuditSearch { limit: 0, ..all.clone() }];
+    for text in RARE_NAMES.into_iter().chain(["p1234", "p127", "p128", "rossi", "ör", "nobody"]) {
         let (text, actor) = (Some(text.to_owned()), Some(format!("user {text}")));
         searches.extend([
-            Past { subject: text.clone(), ..all.clone() },
-            Past { subject: Some("nothing".into()), also: text.clone(), ..all.clone() },
-            Past { subject: text.clone(), acting: actor.clone(), ..all.clone() },
-            Past { actor: actor.clone(), ..all.clone() },
-            Past { actor, proven: text, ..all.clone() },
+            AuditSearch { subject: text.clone(), ..all.clone() },
+            AuditSearch { subject: Some("nothing".into()), also: text.clone(), ..all.clone() },
+            AuditSearch { subject: text.clone(), acting: actor.clone(), ..all.clone() },
+            AuditSearch { actor: actor.clone(), ..all.clone() },
+            AuditSearch { actor, proven: text, ..all.clone() },
         ]);
     }
-    for authors in [Authors::All, Authors::This, Authors::Others(Vec::new())] {
-        let of = Past { authors, ..all.clone() };
-        searches.extend([-1, 1, 128, 129, 900].map(|before| Past { before: Some(before), ..of.clone() }));
-        searches.extend([2550, 16_980].map(|since_ms| Past { since_ms, ..of.clone() }));
-        searches.extend([0, 800, 1280].map(|until| Past { until_ms: Some(until), ..of.clone() }));
+    for authors in [OriginFilter::All, OriginFilter::This, OriginFilter::Others(Vec::new())] {
+        let of = AuditSearch { authors, ..all.clone() };
+        searches.extend([-1, 1, 128, 129, 900].map(|before| AuditSearch { before: Some(before), ..of.clone() }));
+        searches.extend([2550, 16_980].map(|since_ms| AuditSearch { since_ms, ..of.clone() }));
+        searches.extend([0, 800, 1280].map(|until| AuditSearch { until_ms: Some(until), ..of.clone() }));
     }
     searches
 }
 
-async fn add(store: &dyn Store, written: &mut Vec<Written>, numbers: impl Iterator<Item = usize>) {
+async fn add(store: &dyn Store, written: &mut Vec<TimedEntry>, numbers: impl Iterator<Item = usize>) {
     for (at_ms, line) in numbers.map(line) {
         store.note(Row { table: Table::Audit, key: audit::key(Wall(at_ms as u64), 0), value: Some(line.to_bytes()) });
         written.push((at_ms, line));
@@ -79,7 +79,7 @@ async fn add(store: &dyn Store, written: &mut Vec<Written>, numbers: impl Iterat
     store.noted().await;
 }
 
-fn assert_found(storage: &SqliteStorage, written: &[Written]) {
+fn assert_found(storage: &SqliteStorage, written: &[TimedEntry]) {
     for past in searches() {
         let ids = (1..=written.len() as i64).rev().filter(|id| matches(&past, *id, &written[*id as usize - 1]));
         let found: Vec<i64> = storage.past(&past).expect("it is open").into_iter().map(|(id, ..)| id).collect();
@@ -88,7 +88,7 @@ fn assert_found(storage: &SqliteStorage, written: &[Written]) {
 }
 
 #[tokio::test]
-async fn searches_find_every_line_while_the_trail_grows_and_after_the_database_was_replaced() {
+async fn searches_stay_complete_as_the_log_grows_and_after_database_replacement() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, peers) = (dir.path().join("symbolon.db"), dir.path().join("identity.peers"));
     let storage = SqliteStorage::new(path, peers, Arc::new(SystemClock::default()));
@@ -121,8 +121,8 @@ fn unindexed(dir: &std::path::Path) -> (SqliteStorage, Database) {
     (storage, database)
 }
 
-fn of_user(user: &str, limit: usize) -> Past {
-    Past { users: vec![user.to_owned()], by_time: true, limit, ..Past::default() }
+fn user_query(user: &str, limit: usize) -> AuditSearch {
+    AuditSearch { users: vec![user.to_owned()], by_time: true, limit, ..AuditSearch::default() }
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn failures_evict_only_the_oldest_failures() {
     for _ in 0..6 {
         database.maintain_audit_log(700).expect("maintenance");
     }
-    let [eva, tom, bob] = ["eva", "tom", "bob"].map(|user| storage.past(&of_user(user, 6000)).expect("a search"));
+    let [eva, tom, bob] = ["eva", "tom", "bob"].map(|user| storage.past(&user_query(user, 6000)).expect("a search"));
     assert_eq!((eva.len(), tom.len()), (600, 600));
     assert!((700..1200).contains(&bob.len()) && bob.iter().all(|(id, ..)| *id > 4500), "{}", bob.len());
     let blocks = database.connection().query_row("SELECT count(block_header) FROM audit", [], |row| row.get(0));
@@ -150,7 +150,8 @@ fn search_by_time_is_correct_with_late_rows_and_deleted_summaries() {
         let mut select = connection.prepare(select).expect("a statement");
         let expected: Vec<i64> = select.query_map([], |row| row.get(0)).expect("rows").flatten().collect();
         for _ in 0..3 {
-            let found = storage.past(&Past { until_ms: Some(5000), ..of_user("eva", 30) }).expect("a search");
+            let found =
+                storage.past(&AuditSearch { until_ms: Some(5000), ..user_query("eva", 30) }).expect("a search");
             assert_eq!(found.iter().map(|(id, ..)| *id).collect::<Vec<_>>(), expected, "{deleted}");
             database.maintain_audit_log(6000).expect("maintenance");
         }

@@ -15,7 +15,7 @@ fn a_password_is_not_shown() {
     command.args(["user", "hash"]).stdin(screen.try_clone().expect("a descriptor"));
     let mut asks = Process(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs"));
     let mut prompts = asks.0.stderr.take().expect("it is piped");
-    // A new password is typed twice, so that a slip locks nobody out.
+    // A new password is entered twice, so that a typo cannot lock the user out.
     for expected in ["Password: ", "Repeat password: "] {
         let mut prompt = vec![0; expected.len()];
         prompts.read_exact(&mut prompt).expect("it asks");

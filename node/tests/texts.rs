@@ -1,4 +1,4 @@
-//! The words of the pages: all of them lie in one file, and an operator can add other languages.
+//! UI text and translations: each language has one file, and operators can add languages.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,10 +7,12 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 use symbolon_server::config::{MAX_LANGUAGES, parse};
-use symbolon_server::i18n::{BUILT_IN, ENGLISH, Languages, MAX_TEXTS_BYTES, MAX_WISHES, Messages, messages};
+use symbolon_server::i18n::{
+    BUILT_IN, ENGLISH, Languages, MAX_PREFERRED_LANGUAGES, MAX_TEXTS_BYTES, Messages, messages,
+};
 use tempfile::TempDir;
 
-use crate::common::{FORM, World, directory, symbolon};
+use crate::common::{FORM, TestNode, directory, symbolon};
 use crate::message_catalog::{catalog, released};
 
 const GERMAN: &str = r#"
@@ -53,7 +55,7 @@ fn warnings(name: &str, words: &str) -> Vec<String> {
     languages.warnings().iter().map(|warning| warning.to_string().replace(&directory, "")).collect()
 }
 
-async fn page(world: &World, path: &str, accepted: &str) -> String {
+async fn page(world: &TestNode, path: &str, accepted: &str) -> String {
     let request = Request::get(path).header("accept-language", accepted).body(Full::default());
     String::from_utf8(world.send(request.expect("a request")).await.body.to_vec()).expect("text")
 }
@@ -74,7 +76,7 @@ fn the_english_file_has_each_key_that_pages_know_and_no_other() {
 }
 
 /// The texts that are identical in English and in another built-in language.
-const SAME: &[(&str, &str)] = &[
+const IDENTICAL_TEXTS: &[(&str, &str)] = &[
     (
         "de",
         "App, Apps, Apps: {count}, Browser, Claim, Code, Keycloak, Logo, Name, Passkey, Passkeys, Realms, \
@@ -97,9 +99,9 @@ fn sentences(words: &str) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn german_and_french_have_each_sentence_in_their_own_words() {
+fn german_and_french_translate_every_text() {
     let english = sentences(ENGLISH);
-    for (language, same) in SAME {
+    for (language, same) in IDENTICAL_TEXTS {
         let (_, words) = BUILT_IN.iter().find(|(known, _)| known == language).expect("it is built in");
         let (_dir, paths) = files(&[(&format!("{language}.toml"), words)]);
         let languages = Languages::read(&paths).expect("each sentence has the places of the English one");
@@ -112,11 +114,11 @@ fn german_and_french_have_each_sentence_in_their_own_words() {
         let missing: Vec<_> = english.iter().filter(lacks).collect();
         assert!(missing.is_empty(), "translate these in node/server/texts/{language}.toml: {missing:#?}");
     }
-    assert_eq!(SAME.len() + 1, BUILT_IN.len(), "each language is looked at");
+    assert_eq!(IDENTICAL_TEXTS.len() + 1, BUILT_IN.len(), "each language is looked at");
 }
 
 #[test]
-fn translations_have_the_marks_of_their_language() {
+fn translations_use_the_punctuation_of_their_language() {
     for (language, words) in &BUILT_IN[1..] {
         for (key, text) in sentences(words) {
             assert!(!text.contains(['\'', '"']), "{language}, {key}: {text}");
@@ -138,7 +140,7 @@ fn translations_have_the_marks_of_their_language() {
 
 /// Only `api.html` has words of its own: it shows a document that is written in English.
 #[test]
-fn templates_have_no_words_of_their_own() {
+fn templates_contain_no_hard_coded_text() {
     let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("server/templates");
     let in_directory =
         |path: PathBuf| std::fs::read_dir(path).expect("it is there").map(|entry| entry.expect("a file").path());
@@ -162,7 +164,7 @@ fn templates_have_no_words_of_their_own() {
 
 #[tokio::test]
 async fn pages_speak_german_and_french_without_any_setting() {
-    let world = World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let world = TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     for (accepted, language, title) in [
         ("de-AT, en;q=0.5", "de", "Anmelden"),
         ("fr-CA", "fr", "Se connecter"),
@@ -193,7 +195,7 @@ async fn an_operator_translates_the_reasons_of_refusals_too() {
     let text = std::fs::read_to_string(&config).expect("init made it");
     let text = format!("{text}\n[pages]\ntexts = [\"it.toml\", \"es.toml\", \"nl.toml\"]\n");
     std::fs::write(&config, text).expect("our directory");
-    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     let own = keys.map(|(language, _)| (language, format!("{language} lacks {{name}}")));
     for (accepted, pattern) in own.into_iter().chain([("de", entry.de.clone()), ("en", entry.en.clone())]) {
         let page = page(&world, "/authorize?scope=openid", accepted).await;
@@ -233,7 +235,7 @@ fn unknown_and_duplicate_keys_are_warnings() {
 }
 
 #[test]
-fn messages_have_the_values_and_marks_of_their_language() {
+fn messages_keep_placeholders_and_use_local_punctuation() {
     for (language, _) in &BUILT_IN[1..] {
         let known = Messages::built_in(language);
         for english in messages().filter(|english| !english.contains('{')) {
@@ -247,7 +249,7 @@ fn messages_have_the_values_and_marks_of_their_language() {
 }
 
 #[test]
-fn a_file_of_the_operator_stands_for_its_language() {
+fn operator_file_overrides_its_language() {
     let tags = |names: &[&str]| {
         let (_dir, paths) = files(&names.iter().map(|name| (*name, "")).collect::<Vec<_>>());
         Languages::read(&paths).expect("they are right").tags().map(str::to_owned).collect::<Vec<_>>()
@@ -258,11 +260,11 @@ fn a_file_of_the_operator_stands_for_its_language() {
 }
 
 #[tokio::test]
-async fn pages_speak_the_language_of_who_asks() {
+async fn pages_use_the_requested_language() {
     let dir = directory();
     std::fs::write(dir.path().join("node/de.toml"), GERMAN).expect("our directory");
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__TEXTS", "de.toml")];
-    let world = World::of(dir, &options).await;
+    let world = TestNode::start_in(dir, &options).await;
     let ours = "/ui/sign-in?to=/ui/account";
 
     let german = page(&world, ours, "it, de-CH;q=0.8, en;q=0.5").await;
@@ -275,7 +277,7 @@ async fn pages_speak_the_language_of_who_asks() {
         assert!(german.contains(part), "{part} is missing: {german}");
     }
     assert!(german.contains(">Benutzername<"), "what the file leaves out stays as it is built in");
-    let too_late = format!("{}de", "it,".repeat(MAX_WISHES));
+    let too_late = format!("{}de", "it,".repeat(MAX_PREFERRED_LANGUAGES));
     for english in ["", "it", "en, de;q=0.9", "de;q=0", "de;q=x", "*", ";;,q", &too_late] {
         assert!(page(&world, ours, english).await.contains("<html lang=\"en\">"), "{english}");
     }
@@ -307,7 +309,7 @@ async fn pages_speak_the_language_of_who_asks() {
 }
 
 #[test]
-fn what_is_wrong_in_a_translation_is_said_with_its_place() {
+fn translation_errors_name_their_location() {
     let line = |words: &str| problems("de.toml", &format!("[sign_in]\n{words}\n"));
     assert_eq!(
         line("for_app = \"weiter zu {ap}\""),
@@ -352,7 +354,7 @@ fn what_is_wrong_in_a_translation_is_said_with_its_place() {
 }
 
 #[test]
-fn words_have_bounds() {
+fn language_files_have_size_limits() {
     let longest = usize::try_from(MAX_TEXTS_BYTES).expect("it is small");
     let (_dir, paths) = files(&[("de.toml", &" ".repeat(longest))]);
     Languages::read(&paths).expect("it is just short enough");
@@ -365,7 +367,7 @@ fn words_have_bounds() {
 }
 
 #[test]
-fn a_check_of_the_configuration_reads_the_words() {
+fn config_check_validates_language_files() {
     let dir = directory();
     let config = dir.path().join("node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init made it");

@@ -18,7 +18,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::common::browser::html;
 use crate::common::trio::{eventually, with_input};
-use crate::common::{Answer, PATIENCE, Process, at, free_address, symbolon};
+use crate::common::{Process, TEST_TIMEOUT, TestResponse, at, free_address, symbolon};
 
 const PASSWORD: &str = "correct horse battery";
 const DOCS: &str = "docs/operate/issuer-url.md";
@@ -80,7 +80,7 @@ impl Pair {
     }
 
     /// Sends a GET request, or a POST request with this content type and body.
-    async fn send(&self, node: usize, path: &str, body: Option<(&str, String)>) -> Answer {
+    async fn send(&self, node: usize, path: &str, body: Option<(&str, String)>) -> TestResponse {
         let address = self.addresses[node];
         let request = Request::builder().uri(path).header(header::HOST, address.to_string());
         let request = request.header(header::COOKIE, &self.cookie);
@@ -97,9 +97,9 @@ impl Pair {
             let (head, body) =
                 sender.send_request(request.expect("a request")).await.expect("a response").into_parts();
             let body = body.collect().await.expect("a body").to_bytes();
-            Answer { status: head.status.as_u16(), headers: head.headers, body }
+            TestResponse { status: head.status.as_u16(), headers: head.headers, body }
         };
-        tokio::time::timeout(PATIENCE, exchange).await.expect("a response in time")
+        tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("a response in time")
     }
 
     async fn code(&self, node: usize, client: &Value) -> String {
@@ -110,7 +110,7 @@ impl Pair {
         code.unwrap_or_else(|| panic!("no code: {answer:?}")).to_owned()
     }
 
-    async fn redeem(&self, node: usize, client: &Value, code: &str) -> Answer {
+    async fn redeem(&self, node: usize, client: &Value, code: &str) -> TestResponse {
         let [id, secret] = ["client_id", "client_secret"].map(|name| client[name].as_str().expect("a credential"));
         let form = format!("grant_type=authorization_code&client_id={id}&client_secret={secret}&code={code}");
         self.send(node, "/token", Some(("application/x-www-form-urlencoded", form))).await

@@ -9,14 +9,14 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
 
-use crate::common::{Answer, FORM, World, directory, free_address};
+use crate::common::{FORM, TestNode, TestResponse, directory, free_address};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const APP: &str = "https://app.example/back";
 
 /// A browser with the cookies of two servers.
 struct Browser<'a> {
-    worlds: [&'a World; 2],
+    worlds: [&'a TestNode; 2],
     cookies: [BTreeMap<String, String>; 2],
     /// The server that showed the last page.
     at: usize,
@@ -24,7 +24,7 @@ struct Browser<'a> {
 
 impl Browser<'_> {
     /// Sends a request to an address of either server, or to a path of the one that showed the last page.
-    async fn send(&mut self, method: &str, address: &str, form: String) -> Answer {
+    async fn send(&mut self, method: &str, address: &str, form: String) -> TestResponse {
         let place = self.worlds.iter().position(|world| address.starts_with(&world.settings.address));
         self.at = place.unwrap_or(self.at);
         let (world, cookies) = (self.worlds[self.at], &mut self.cookies[self.at]);
@@ -46,12 +46,12 @@ impl Browser<'_> {
         answer
     }
 
-    /// Goes on through all redirects, until there is a page or the browser leaves for the app.
-    async fn follow(&mut self, address: &str) -> (String, Answer) {
+    /// Follows redirects until a page is returned or the browser leaves for the app.
+    async fn follow(&mut self, address: &str) -> (String, TestResponse) {
         let mut address = address.to_owned();
         for _ in 0..12 {
             if address.starts_with(APP) {
-                return (address, Answer { status: 0, headers: Default::default(), body: Default::default() });
+                return (address, TestResponse { status: 0, headers: Default::default(), body: Default::default() });
             }
             let answer = self.send("GET", &address, String::new()).await;
             match next(&answer) {
@@ -64,20 +64,20 @@ impl Browser<'_> {
 }
 
 /// The address to which an answer forwards the browser automatically.
-fn next(answer: &Answer) -> Option<String> {
+fn next(answer: &TestResponse) -> Option<String> {
     match answer.status {
         303 => Some(answer.header("location").to_owned()),
         _ => between(answer, "content=\"0;url=", "\""),
     }
 }
 
-fn between(answer: &Answer, start: &str, end: &str) -> Option<String> {
+fn between(answer: &TestResponse, start: &str, end: &str) -> Option<String> {
     let html = String::from_utf8_lossy(&answer.body).replace("&#38;", "&");
     html.split_once(start).and_then(|(_, rest)| Some(rest.split_once(end)?.0.to_owned()))
 }
 
 /// A server that others reach at a free port, with `more` in its configuration.
-async fn server(more: &str) -> World {
+async fn server(more: &str) -> TestNode {
     let (dir, listen) = (directory(), free_address().to_string());
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
@@ -88,12 +88,12 @@ async fn server(more: &str) -> World {
         ("SYMBOLON_HTTP__LISTEN", &*listen),
         ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
     ];
-    let world = World::of(dir, &environment).await;
+    let world = TestNode::start_in(dir, &environment).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn app(world: &World, redirect_uri: &str) -> (String, String) {
+async fn app(world: &TestNode, redirect_uri: &str) -> (String, String) {
     let profile = json!({ "client_name": "App", "redirect_uris": [redirect_uri] });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
@@ -101,7 +101,7 @@ async fn app(world: &World, redirect_uri: &str) -> (String, String) {
 }
 
 /// Both servers, and the query with which an app sends people to the second one.
-async fn servers() -> (World, World, String) {
+async fn servers() -> (TestNode, TestNode, String) {
     let there = server("").await;
     // The provider needs this server's redirect URI, and this server needs the client id from the provider.
     let (id, secret) = app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
@@ -126,7 +126,7 @@ async fn servers() -> (World, World, String) {
 }
 
 #[tokio::test]
-async fn a_person_signs_in_at_another_provider() {
+async fn user_signs_in_at_an_upstream_provider() {
     let (there, here, query) = servers().await;
     let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 1 };
     let start = format!("{}/authorize?{query}&prompt=login&max_age=60", here.settings.address);
@@ -187,7 +187,7 @@ async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry(
 }
 
 #[tokio::test]
-async fn somebody_who_is_signed_in_adds_an_account() {
+async fn signed_in_user_links_an_upstream_account() {
     let (there, here, query) = servers().await;
     let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 1 };
     for world in [&there, &here] {
@@ -229,7 +229,7 @@ async fn somebody_who_is_signed_in_adds_an_account() {
 }
 
 #[tokio::test]
-async fn a_provider_that_is_away_or_refuses_leaves_the_other_ways() {
+async fn provider_failure_leaves_other_sign_in_methods_available() {
     let nobody = free_address();
     let here = server(&format!(
         "\n[[upstream]]\nname = \"x\"\nissuer = \"http://{nobody}\"\nclient_id = \"c\"\nclient_secret = \"s\"\n"
@@ -251,7 +251,7 @@ async fn a_provider_that_is_away_or_refuses_leaves_the_other_ways() {
 }
 
 #[test]
-fn what_a_provider_gave_is_taken_as_it_meant_it() {
+fn provider_credentials_are_trimmed() {
     let file = std::path::Path::new("symbolon.toml");
     let spellings = ["s=1/x", "s=1/x\n", "s=1/x\r\n", "\u{feff}s=1/x", " s=1/x \n\n", "\ts=1/x\u{a0}"];
     for spelling in spellings {

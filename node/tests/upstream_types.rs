@@ -11,12 +11,12 @@ use axum::{Json, Router};
 use hyper::{HeaderMap, Request, StatusCode, Uri};
 use serde_json::{Value, json};
 use symbolon_core::config::{UpstreamAuthMethod, UpstreamProtocol};
-use symbolon_server::config::{self, Problem, Settings};
+use symbolon_server::config::{self, ConfigProblem, Settings};
 use symbolon_server::runtime::node;
-use symbolon_server::storage::backup::parts;
+use symbolon_server::storage::backup::node_files;
 
 use crate::common::browser::{Browser, ISSUER};
-use crate::common::{Answer, FORM, World, directory};
+use crate::common::{FORM, TestNode, TestResponse, directory};
 
 type Pairs = BTreeMap<String, String>;
 /// The mock's only account: its `user`, and the lists `emails`, `orgs` and `teams`.
@@ -52,7 +52,7 @@ async fn api(
 }
 
 /// Starts the mock, and a node with these fields for its provider `mock`. `URL` stands for the mock's origin.
-async fn start(fields: &str, account: &Account) -> (World, String) {
+async fn start(fields: &str, account: &Account) -> (TestNode, String) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
     let router = Router::new()
@@ -68,7 +68,8 @@ async fn start(fields: &str, account: &Account) -> (World, String) {
     let text = std::fs::read_to_string(&file).expect("init made it");
     let table = "[[upstream]]\nname = \"mock\"\nclient_id = \"us\"\nclient_secret_file = \"mock.secret\"";
     std::fs::write(&file, format!("{text}\n{table}\n{}", fields.replace("URL", &url))).expect("our directory");
-    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+    let world =
+        TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
     world.login("alice", "alice123").await.expect(200);
     (world, url)
 }
@@ -90,7 +91,7 @@ async fn user_in(browser: &mut Browser<'_>) -> Option<String> {
 }
 
 /// Signs in with a new browser, and returns the name of the user, if any.
-async fn sign_in(world: &World, code: &str, issuer: &str) -> Option<String> {
+async fn sign_in(world: &TestNode, code: &str, issuer: &str) -> Option<String> {
     let mut browser = Browser::new(world);
     let state = leave(&mut browser).await.remove("state").expect("a state");
     let query = serde_urlencoded::to_string([("code", code), ("state", &state), ("iss", issuer)]).expect("pairs");
@@ -139,7 +140,7 @@ async fn github_admits_members_and_maps_teams_from_all_pages() {
 }
 
 /// Posts a form as the provider's page does: from another site, and so without `Lax` cookies.
-async fn post_from_provider(world: &World, provider: &str, form: String) -> Answer {
+async fn post_from_provider(world: &TestNode, provider: &str, form: String) -> TestResponse {
     let request = Request::post(format!("/ui/upstream/{provider}/back")).header("content-type", FORM);
     let request = request.header("origin", "https://provider.example").header("sec-fetch-site", "cross-site");
     Browser::new(world).send(request, form).await
@@ -172,7 +173,7 @@ async fn posted_response_signs_in_only_the_browser_that_started() {
     post_from_provider(&world, "mock", "x".repeat(17_000)).await.expect(413);
 }
 
-fn parse(dir: &Path, fields: &str, variables: &[(&str, &str)]) -> Result<Settings, Vec<Problem>> {
+fn parse(dir: &Path, fields: &str, variables: &[(&str, &str)]) -> Result<Settings, Vec<ConfigProblem>> {
     let variables =
         variables.iter().map(|(field, value)| (format!("SYMBOLON_UPSTREAM__{field}"), (*value).to_owned()));
     let text = format!("[[upstream]]\nname = \"work\"\nclient_id = \"us\"\n{}\n", fields.replace("; ", "\n"));
@@ -241,7 +242,7 @@ fn secret_file_must_be_private_and_is_backed_up() {
         write_secret(&path, text, mode);
         assert_eq!(secret(&settings).as_deref(), expected, "{text:?}");
     }
-    assert!(parts(&settings.file, &settings).iter().any(|part| part.path == path && part.is_private));
+    assert!(node_files(&settings.file, &settings).iter().any(|part| part.path == path && part.is_private));
     let both = parse(dir.path(), "issuer = 'https://a.example'; client_secret = 's3'", &variable);
     assert_eq!(secret(&both.expect("valid settings")).as_deref(), Some("s3"));
 }

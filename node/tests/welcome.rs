@@ -1,12 +1,11 @@
-//! A new node trusts the member that invited it, and nobody else: here that member is the test, which lies in several
-//! ways.
+//! A joining node trusts only the member that invited it. The test acts as that member and forges several responses.
 
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::json;
-use symbolon_core::admin::welcoming;
+use symbolon_core::admin::welcome_message;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{SigningKey, spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
@@ -20,7 +19,7 @@ use tokio::net::TcpListener;
 
 use crate::common::{directory, settings};
 
-const MADE: Wall = Wall(1_800_000_000_000);
+const CREATED_AT: Wall = Wall(1_800_000_000_000);
 
 /// A member, and the key of its cluster.
 struct Member {
@@ -38,12 +37,12 @@ impl Member {
         format!("http://{}/{code}", self.listener.local_addr().expect("it is bound"))
     }
 
-    /// What it tells this newcomer.
+    /// The member's response to this joining node.
     fn welcome(&self, newcomer: NodeId) -> String {
         let (key, encode) = (self.cluster_key.public(), |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes));
         let said = [
-            Statement::sign(&*self.cluster_key, &key, (StatementKind::Admit, self.keys.node()), None, MADE),
-            Statement::sign(self.keys.signer(), &key, (StatementKind::Admit, newcomer), Some([1; 16]), MADE),
+            Statement::sign(&*self.cluster_key, &key, (StatementKind::Admit, self.keys.node()), None, CREATED_AT),
+            Statement::sign(self.keys.signer(), &key, (StatementKind::Admit, newcomer), Some([1; 16]), CREATED_AT),
         ];
         let told = json!({
             "cluster": self.settings.cluster_name,
@@ -65,7 +64,7 @@ impl Member {
         let serve = async {
             let (mut stream, _) = self.listener.accept().await.expect("the new node comes");
             let mut asked = Vec::new();
-            while !is_whole(&asked) {
+            while !is_complete(&asked) {
                 assert!(stream.read_buf(&mut asked).await.expect("a request") > 0, "it broke off");
             }
             let head = format!(
@@ -81,7 +80,7 @@ impl Member {
 }
 
 /// Whether a request has arrived with its whole body.
-fn is_whole(asked: &[u8]) -> bool {
+fn is_complete(asked: &[u8]) -> bool {
     let text = String::from_utf8_lossy(asked).to_lowercase();
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return false };
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
@@ -89,7 +88,7 @@ fn is_whole(asked: &[u8]) -> bool {
 }
 
 #[tokio::test]
-async fn a_new_node_believes_only_the_member_that_invited_it() {
+async fn joining_node_trusts_only_its_inviter() {
     let (dir, crypto) = (directory(), crypto::production());
     let settings = settings(dir.path(), &[]);
     let newcomer = identity::load(&settings.identity_file, None, &crypto).expect("init made it").node();
@@ -100,12 +99,12 @@ async fn a_new_node_believes_only_the_member_that_invited_it() {
         settings,
     };
     let told = member.welcome(newcomer);
-    let sign = |node: NodeId| member.keys.signer().sign(&welcoming(node, &told));
+    let sign = |node: NodeId| member.keys.signer().sign(&welcome_message(node, &told));
     let before = std::fs::read(member.settings.cluster_file()).expect("init made it");
 
     let altered = told.replace("n1.example", "n9.example");
     let stranger = IdentityKeys::generate(&crypto);
-    let by_stranger = stranger.signer().sign(&welcoming(newcomer, &told));
+    let by_stranger = stranger.signer().sign(&welcome_message(newcomer, &told));
     let for_another = sign(stranger.node());
     let bad =
         [(&altered, sign(newcomer), "altered"), (&told, by_stranger, "stranger"), (&told, for_another, "another")];
@@ -115,7 +114,7 @@ async fn a_new_node_believes_only_the_member_that_invited_it() {
     }
     // The signature is right, but no statement admits the new node.
     let left_out = member.welcome(stranger.node());
-    let signature = member.keys.signer().sign(&welcoming(newcomer, &left_out));
+    let signature = member.keys.signer().sign(&welcome_message(newcomer, &left_out));
     let refused = member.answers(&left_out, &signature).await.expect_err("it is no member");
     assert!(refused.contains("are members of the cluster"), "{refused}");
     assert_eq!(std::fs::read(member.settings.cluster_file()).expect("it is there"), before, "nothing was kept");

@@ -1,5 +1,5 @@
-//! Counts rare situations that a long run should reach now and then. It judges no run. A situation that is never
-//! reached shows that the random plans do not test it.
+//! Counts the rare situations that a long run should reach occasionally. The counts never fail a run; a situation
+//! that is never reached shows a gap in the generated plans.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -43,7 +43,7 @@ coverage! {
     JoinedByInvitation = "member-joined-by-invitation",
     /// An app received a logout token only after the nodes had converged, through a retry.
     LogoutRetried = "logout-retried",
-    /// A node stayed cut off for ever while the others healed.
+    /// A node stayed partitioned permanently while the others healed.
     NeverBack = "member-never-back",
     /// A node came back with an empty disk.
     CameBackEmpty = "member-came-back-empty",
@@ -77,7 +77,7 @@ coverage! {
     StoreFailed = "store-failed",
     /// A node learned revocations from a peer.
     RevocationsLearned = "revocations-learned",
-    /// A node put off a delta until it has the node records of the delta's authors.
+    /// A node deferred a delta until it had the node records of the delta's authors.
     DeltaPutOff = "delta-put-off",
     /// A link set a password on two nodes, since the second node had not learned of the first use.
     LinkUsedApart = "link-used-apart",
@@ -104,8 +104,8 @@ impl Default for Coverage {
 
 impl Coverage {
     pub fn hit(&mut self, mark: Situation) {
-        let times = &mut self.0[mark as usize];
-        *times = times.saturating_add(1);
+        let count = &mut self.0[mark as usize];
+        *count = count.saturating_add(1);
     }
 
     pub(crate) fn hit_if(&mut self, mark: Situation, is_reached: bool) {
@@ -118,7 +118,7 @@ impl Coverage {
         self.0[mark as usize]
     }
 
-    /// Counts the situations that a fact shows by itself.
+    /// Counts the situations that can be recognized from a single log event.
     pub fn note(&mut self, fact: &Fact) {
         match fact {
             Fact::Merged { full: true, .. } => self.hit(Situation::FullSync),
@@ -133,14 +133,14 @@ impl Coverage {
             Fact::Diverged { .. } => self.hit(Situation::Alarm),
             Fact::KeyStage { stage: "retired", .. } => self.hit(Situation::KeyRetired),
             Fact::Changed { request: "withdraw_signing_key", .. } => self.hit(Situation::KeyWithdrawn),
-            Fact::Rejected { reason, .. } => self.refused(*reason),
+            Fact::Rejected { reason, .. } => self.count_rejection(*reason),
             Fact::Readiness { reasons } if reasons.contains(&"clock_jumped") => self.hit(Situation::ClockJumped),
             Fact::Readiness { reasons } if reasons.contains(&"clock_outvoted") => self.hit(Situation::ClockOutvoted),
             _ => {}
         }
     }
 
-    fn refused(&mut self, reason: Reject) {
+    fn count_rejection(&mut self, reason: Reject) {
         match reason {
             Reject::Replayed => self.hit(Situation::ReplayRefused),
             Reject::Stale => self.hit(Situation::StaleRefused),

@@ -7,12 +7,14 @@
 pub mod bench;
 pub mod checks;
 pub mod cli;
+mod compat;
 pub mod coverage;
 mod guidance;
 pub mod history;
-pub mod hunt;
 pub mod measure;
 pub mod model;
+pub mod modes;
+pub mod mutant_search;
 pub mod mutants;
 mod numbers;
 pub mod plan;
@@ -20,7 +22,10 @@ pub mod report;
 pub mod scripts;
 pub mod simulation;
 pub mod workload;
-pub mod worlds;
 
 #[doc(hidden)]
 pub use scripts as errands;
+
+// Released names.
+#[doc(hidden)]
+pub use self::{modes as worlds, mutant_search as hunt};

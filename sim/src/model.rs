@@ -3,7 +3,7 @@
 //! cells.
 
 pub mod batch;
-mod meaning;
+mod logical_state;
 
 use std::collections::HashMap;
 
@@ -15,13 +15,13 @@ use symbolon_core::state::{CellId, View};
 use crate::history::names::cell;
 
 pub use batch::Batch;
-pub use meaning::{ClientMeaning, Judgement, Meaning, Sense};
+pub use logical_state::{IntrospectionResult, LogicalClient, LogicalOutcome, LogicalState};
 
 /// One op as its author made it.
 struct Op {
     dot: Dot,
     /// The version vector of the op's author when it made the op.
-    saw: VersionVector,
+    context: VersionVector,
     is_value: bool,
 }
 
@@ -49,7 +49,7 @@ impl Model {
                     let saw = pending
                         .iter()
                         .map(|(replica, seq)| (replica, if is_merged(replica) { before.get(replica) } else { seq }));
-                    ops.push(Op { dot: op.dot, saw: saw.collect(), is_value: op.value.is_some() });
+                    ops.push(Op { dot: op.dot, context: saw.collect(), is_value: op.value.is_some() });
                 }
             }
         }
@@ -57,7 +57,7 @@ impl Model {
         let last = pending.get(author);
         for key in batch::dropped(batch.rows()).filter(|_| last > before.get(author)) {
             let ops = self.ops.entry(key).or_default();
-            ops.push(Op { dot: author.dot(last), saw: pending.clone(), is_value: false });
+            ops.push(Op { dot: author.dot(last), context: pending.clone(), is_value: false });
         }
     }
 
@@ -89,7 +89,7 @@ impl Model {
 
     /// The dots of the values that a cell must have on a node with the version vector `held`. A value survives unless
     /// another op that the vector covers had seen it.
-    fn fold<'a>(&'a self, key: &CellId, held: &'a VersionVector) -> impl Iterator<Item = Dot> + 'a {
+    fn live_dots<'a>(&'a self, key: &CellId, held: &'a VersionVector) -> impl Iterator<Item = Dot> + 'a {
         let ops = self.ops.get(key).map_or(&[][..], Vec::as_slice);
         let seen = |op: &Op| ops.iter().any(|other| held.knows(other.dot) && other.has_seen(op.dot));
         ops.iter().filter(move |op| op.is_value && held.knows(op.dot) && !seen(op)).map(|op| op.dot)
@@ -102,7 +102,7 @@ impl Model {
     pub fn compare(&self, view: &View, key: &CellId) -> Result<(), String> {
         let found = view.cells.get(key);
         let held = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));
-        let expected = || self.fold(key, view.cells.vector());
+        let expected = || self.live_dots(key, view.cells.vector());
         let is_held = |dot: Dot| found.is_some_and(|cell| cell.sibling(dot).is_some());
         let common = expected().try_fold(0, |count, dot| is_held(dot).then_some(count + 1));
         if common == Some(held().count()) {
@@ -124,6 +124,13 @@ impl Model {
 impl Op {
     /// Whether the author of this op had seen another op: an earlier one of its own, or one in its version vector.
     fn has_seen(&self, dot: Dot) -> bool {
-        if dot.replica == self.dot.replica { dot.seq < self.dot.seq } else { self.saw.knows(dot) }
+        if dot.replica == self.dot.replica { dot.seq < self.dot.seq } else { self.context.knows(dot) }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    IntrospectionResult as Judgement, LogicalClient as ClientMeaning, LogicalOutcome as Sense,
+    LogicalState as Meaning,
+};

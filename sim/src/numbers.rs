@@ -1,4 +1,4 @@
-//! Figures as reports print them: quantiles, thousands and milliseconds.
+//! Numeric helpers for reports: quantiles, thousands separators and milliseconds.
 
 use std::time::Duration;
 

@@ -1,30 +1,30 @@
-//! The simulated worlds as the engine runs them: their seeds, their planted bugs, and the build that they belong to.
+//! Connects the simulated modes to the engine: plan generation, mutants and build identification.
 
 use std::sync::OnceLock;
 
 use clap::ValueEnum;
-use symbolon_engine::fleet::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::search::{Branch, Exploration, Outline};
-use symbolon_engine::shrink::Bound;
+use symbolon_engine::seed_runner::{STEPS_MISSING_TARGET, STEPS_TOTAL};
+use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, Step};
 
 use crate::coverage::Situation;
 use crate::guidance::{Probe, outline};
+use crate::modes::core_mode::{self, ActiveMutant};
+use crate::modes::{UnsupportedPlan, turmoil_mode};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
 use crate::plan::{
-    Plan, branch, draw, draw_admin_race, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http,
-    draw_mixed, draw_race, draw_recoveries,
+    Plan, branch, generate, generate_admin_race, generate_busy, generate_candidate, generate_codes, generate_mixed,
+    generate_race, generate_recoveries, generate_scripted, generate_scripted_http,
 };
-use crate::worlds::core_mode::{self, Planted};
-use crate::worlds::{Cannot, turmoil_mode};
 
-/// Characters of a hash that are shown to people.
-const SHORT: usize = 12;
+/// The number of hash characters that reports show.
+const SHORT_HASH_LEN: usize = 12;
 
 /// A simulated world, fast enough for many seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum World {
+pub enum SimulationMode {
     /// The state machine alone, with simulated network, disks and clocks.
     #[value(name = "core", alias = "quick")]
     Quick,
@@ -33,31 +33,31 @@ pub enum World {
     Whole,
 }
 
-/// A simulated world, perhaps with a planted bug.
+/// A simulated mode with an optional mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Simulation {
-    pub world: World,
-    /// The bug.
-    pub planted: Option<Planted>,
+    pub world: SimulationMode,
+    /// The active mutant, if any.
+    pub planted: Option<ActiveMutant>,
 }
 
-impl World {
-    /// This world with a bug, or without one.
-    pub fn with(self, planted: Option<Planted>) -> Simulation {
+impl SimulationMode {
+    /// Combines this mode with an optional mutant.
+    pub fn with(self, planted: Option<ActiveMutant>) -> Simulation {
         Simulation { world: self, planted }
     }
 
     /// The name on the command line.
     pub fn mode(self) -> &'static str {
         match self {
-            World::Quick => "core",
-            World::Whole => "turmoil",
+            SimulationMode::Quick => "core",
+            SimulationMode::Whole => "turmoil",
         }
     }
 
     /// Converts a name in JSON output to the name on the command line. An unknown name is returned unchanged.
     pub fn mode_of(name: &str) -> &str {
-        match [World::Quick, World::Whole].into_iter().find(|world| world.name() == name) {
+        match [SimulationMode::Quick, SimulationMode::Whole].into_iter().find(|world| world.name() == name) {
             Some(world) => world.mode(),
             None => name,
         }
@@ -66,8 +66,8 @@ impl World {
     /// The name in JSON output, which the command line also accepts.
     pub fn name(self) -> &'static str {
         match self {
-            World::Quick => "quick",
-            World::Whole => "whole",
+            SimulationMode::Quick => "quick",
+            SimulationMode::Whole => "whole",
         }
     }
 }
@@ -92,7 +92,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn bug(&self) -> Option<&str> {
-        self.planted.map(Planted::name)
+        self.planted.map(ActiveMutant::name)
     }
 
     fn with_bug(&self, name: Option<&str>) -> Option<Simulation> {
@@ -113,46 +113,46 @@ impl symbolon_engine::World for Simulation {
         Situation::of_seeds().map(Situation::name).collect()
     }
 
-    fn bound(&self) -> Bound {
+    fn bound(&self) -> ShrinkLimits {
         match self.world {
-            World::Quick => Bound::QUICK,
-            World::Whole => Bound::SLOW,
+            SimulationMode::Quick => ShrinkLimits::QUICK,
+            SimulationMode::Whole => ShrinkLimits::SLOW,
         }
     }
 
     /// The last digits of the seed select the family of the plan; see `docs/internals/simulation.md`.
     fn draw(&self, seed: u64) -> Plan {
         let plan = match self.world {
-            _ if seed % 30 == 19 => draw_admin_race(seed, self.world == World::Whole),
-            _ if seed % 10 == 9 => draw_race(seed, self.world == World::Whole),
-            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7) => draw_mixed(seed, self.world == World::Whole),
-            World::Quick if seed % 10 == 5 => draw_everyday(seed),
-            _ if seed % 20 == 13 => draw_codes(seed),
-            _ if seed % 100 == 48 => draw_recoveries(seed),
-            World::Quick => draw(seed),
-            World::Whole if seed % 10 == 5 => draw_everyday_http(seed),
-            World::Whole => draw_busy(seed),
+            _ if seed % 30 == 19 => generate_admin_race(seed, self.world == SimulationMode::Whole),
+            _ if seed % 10 == 9 => generate_race(seed, self.world == SimulationMode::Whole),
+            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7) => generate_mixed(seed, self.world == SimulationMode::Whole),
+            SimulationMode::Quick if seed % 10 == 5 => generate_scripted(seed),
+            _ if seed % 20 == 13 => generate_codes(seed),
+            _ if seed % 100 == 48 => generate_recoveries(seed),
+            SimulationMode::Quick => generate(seed),
+            SimulationMode::Whole if seed % 10 == 5 => generate_scripted_http(seed),
+            SimulationMode::Whole => generate_busy(seed),
         };
         Plan {
             origin: self.origin(),
-            sqlite: self.world == World::Whole && (plan.has_workload() || seed.count_ones() % 2 == 1),
+            sqlite: self.world == SimulationMode::Whole && (plan.has_workload() || seed.count_ones() % 2 == 1),
             ..plan
         }
     }
 
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
-        let Cannot { line, problem } = match self.world {
-            World::Quick => core_mode::cannot(plan),
-            World::Whole => turmoil_mode::cannot(plan),
+        let UnsupportedPlan { line, problem } = match self.world {
+            SimulationMode::Quick => core_mode::unsupported(plan),
+            SimulationMode::Whole => turmoil_mode::unsupported(plan),
         }?;
         Some(format!("{file}:{line}: {problem}"))
     }
 
-    fn run(&self, plan: &Plan, how: RunMode) -> symbolon_engine::Verdict {
+    fn run(&self, plan: &Plan, run_mode: RunMode) -> symbolon_engine::Verdict {
         let (verdict, steps) = match self.world {
-            World::Quick => core_mode::play(plan, self.planted, how),
-            World::Whole => {
-                let outcome = turmoil_mode::play(plan, self.planted, how);
+            SimulationMode::Quick => core_mode::play(plan, self.planted, run_mode),
+            SimulationMode::Whole => {
+                let outcome = turmoil_mode::play(plan, self.planted, run_mode);
                 (outcome.verdict, outcome.steps)
             }
         };
@@ -161,8 +161,8 @@ impl symbolon_engine::World for Simulation {
 
     fn inspect(&self, plan: &Plan, reseed: Option<Reseed>) -> Inspection {
         let mut verdict = match self.world {
-            World::Quick => core_mode::inspect(plan, self.planted, reseed),
-            World::Whole => turmoil_mode::inspect(plan, self.planted, reseed),
+            SimulationMode::Quick => core_mode::inspect(plan, self.planted, reseed),
+            SimulationMode::Whole => turmoil_mode::inspect(plan, self.planted, reseed),
         };
         let details = std::mem::take(&mut verdict.details);
         Inspection::new(engine_verdict(verdict, Vec::new()), details)
@@ -170,27 +170,31 @@ impl symbolon_engine::World for Simulation {
 
     fn explore(&self, plan: &Plan) -> Exploration {
         let probe = Probe::new(plan);
-        let run = if self.world == World::Quick { core_mode::run_with_check } else { turmoil_mode::run_with_check };
+        let run = if self.world == SimulationMode::Quick {
+            core_mode::run_with_check
+        } else {
+            turmoil_mode::run_with_check
+        };
         let verdict = run(plan, self.planted, "coverage", Box::new(probe.clone()));
         probe.finish(engine_verdict(verdict, Vec::new()))
     }
 
     fn branch(&self, from: &Branch<'_, Plan>) -> Option<Plan> {
-        Some(Plan { origin: self.origin(), ..branch(from, self.world == World::Whole) })
+        Some(Plan { origin: self.origin(), ..branch(from, self.world == SimulationMode::Whole) })
     }
 
     fn outline(&self, plan: &Plan) -> Outline {
-        outline(plan, self.world == World::Whole)
+        outline(plan, self.world == SimulationMode::Whole)
     }
 
     fn candidate(&self, seed: u64, rng: KeyedRng) -> Plan {
-        Plan { origin: self.origin(), ..draw_candidate(seed, rng, self.world == World::Whole) }
+        Plan { origin: self.origin(), ..generate_candidate(seed, rng, self.world == SimulationMode::Whole) }
     }
 }
 
 impl Simulation {
     fn origin(&self) -> Origin {
-        Origin { is_turmoil: self.world == World::Whole, planted: self.planted }
+        Origin { is_turmoil: self.world == SimulationMode::Whole, planted: self.planted }
     }
 }
 
@@ -217,9 +221,16 @@ pub fn set_commit(commit: &'static str) {
     COMMIT.get_or_init(|| commit);
 }
 
-/// The commit and the lock file of this build. Both are fixed when the testbed is built, so nothing is read from the machine that it runs on.
+/// The commit and lock file hash of this build. Both are fixed at compile time, so nothing is read from the host.
 pub fn build() -> Build {
     let commit = COMMIT.get().copied().unwrap_or("unknown");
     let lock = blake3::hash(include_bytes!("../../Cargo.lock")).to_string();
-    Build { commit: commit.get(..SHORT).unwrap_or(commit).to_owned(), lock: lock[..SHORT].to_owned() }
+    Build {
+        commit: commit.get(..SHORT_HASH_LEN).unwrap_or(commit).to_owned(),
+        lock: lock[..SHORT_HASH_LEN].to_owned(),
+    }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::SimulationMode as World;

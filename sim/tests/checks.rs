@@ -1,4 +1,4 @@
-//! Tests of the checks themselves: each is given wrong or right observations, and must judge them accordingly.
+//! Tests that the checks accept valid observations and reject invalid ones.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,18 +7,18 @@ use std::sync::Arc;
 use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_sim::checks::{Checks, Moment, Observation};
 use symbolon_sim::model::Batch;
+use symbolon_sim::modes::core_mode::crypto::{SeededRandom, crypto};
 use symbolon_sim::plan::Plan;
-use symbolon_sim::worlds::core_mode::crypto::{Source, crypto};
 
 /// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.
-const PLACES: usize = 70;
+const OFFSETS: usize = 70;
 
 fn plan() -> Plan {
     Plan::parse("one.toml", "story = \"One node.\"\nnodes = 1\n").expect("it is a plan")
 }
 
 /// The name of the check that fails on this observation of a node that has this secret, if any check fails.
-fn failing(secret: [u8; 32], observation: &Observation<'_>) -> Option<&'static str> {
+fn failed_check(secret: [u8; 32], observation: &Observation<'_>) -> Option<&'static str> {
     let plan = plan();
     let moment = Moment { at_ms: 0, node: 0, plan: &plan };
     let mut checks = Checks::new(&plan);
@@ -33,22 +33,22 @@ fn secret() -> [u8; 32] {
 }
 
 #[test]
-fn a_secret_is_found_wherever_it_stands() {
-    let crypto = crypto(Arc::new(Source::new(1)));
+fn leaked_secret_is_detected_at_every_offset() {
+    let crypto = crypto(Arc::new(SeededRandom::new(1)));
     let keys = IdentityKeys::generate(&crypto);
-    for at in 0..PLACES {
+    for at in 0..OFFSETS {
         for after in [0, 1, 9, 40] {
             let mut bytes = vec![0xa5; at];
             bytes.extend(secret());
             bytes.extend(vec![0x5a; after]);
             assert_eq!(
-                failing(secret(), &Observation::Sent(&bytes)),
+                failed_check(secret(), &Observation::Sent(&bytes)),
                 Some("secrets"),
                 "a frame, {at} before and {after} after"
             );
             let row = Row { table: Table::Secrets, key: vec![1], value: Some(bytes) };
             assert_eq!(
-                failing(secret(), &Observation::Wrote(Batch::new(&[row], &keys, &crypto))),
+                failed_check(secret(), &Observation::Wrote(Batch::new(&[row], &keys, &crypto))),
                 Some("secrets"),
                 "a row, {at} before and {after} after"
             );
@@ -57,20 +57,20 @@ fn a_secret_is_found_wherever_it_stands() {
 }
 
 #[test]
-fn what_only_looks_like_a_secret_is_none() {
+fn bytes_resembling_a_secret_are_not_reported() {
     let mut other = secret();
     for (at, byte) in other.iter_mut().enumerate() {
         *byte ^= u8::from(at % 8 == 3);
     }
-    for at in 0..PLACES {
+    for at in 0..OFFSETS {
         let mut bytes = vec![0xa5; at];
         bytes.extend(other);
-        assert_eq!(failing(secret(), &Observation::Sent(&bytes)), None, "{at}");
+        assert_eq!(failed_check(secret(), &Observation::Sent(&bytes)), None, "{at}");
     }
 }
 
 /// The identifiers that follow `path` in a source text, in lower case and without underscores.
-fn named(source: &str, path: &str) -> BTreeSet<String> {
+fn identifiers_after(source: &str, path: &str) -> BTreeSet<String> {
     let names = source.split(path).skip(1).map(|rest| {
         let name = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next();
         name.unwrap_or_default().replace('_', "").to_ascii_lowercase()
@@ -79,15 +79,15 @@ fn named(source: &str, path: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_check_names_the_kinds_that_it_looks_at() {
+fn each_check_declares_the_observation_kinds_it_matches() {
     let checks = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/checks");
     let mut seen = 0;
     for entry in std::fs::read_dir(checks).expect("the checks have a place").flatten() {
         let source = std::fs::read_to_string(entry.path()).expect("a check can be read");
         let (name, is_check) = (entry.file_name(), source.contains("impl Check for"));
         if is_check {
-            let kinds = named(&source, "Kinds::").into_iter().filter(|kind| kind != "none").collect();
-            assert_eq!(named(&source, "Observation::"), kinds, "{name:?}");
+            let kinds = identifiers_after(&source, "Kinds::").into_iter().filter(|kind| kind != "none").collect();
+            assert_eq!(identifiers_after(&source, "Observation::"), kinds, "{name:?}");
             seen += 1;
         }
     }

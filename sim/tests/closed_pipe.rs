@@ -1,5 +1,4 @@
-//! A reader that closes the output early, as `head` does, is no failure: every command then ends without an error and
-//! without a message.
+//! Tests that commands exit successfully and silently when the reader closes their output early, as `head` does.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -24,7 +23,7 @@ fn read_lines(arguments: &[&str], lines: usize) -> (Option<i32>, String) {
 }
 
 #[test]
-fn commands_end_quietly_when_nobody_reads_any_more() {
+fn commands_exit_quietly_when_stdout_is_closed() {
     let commands: [&[&str]; 12] = [
         &["--help"],
         &["replay", TOUR],
@@ -49,7 +48,7 @@ fn commands_end_quietly_when_nobody_reads_any_more() {
 }
 
 #[test]
-fn a_run_on_real_processes_ends_with_its_reader() {
+fn live_run_exits_when_stdout_is_closed() {
     let (code, said) = read_lines(&["run", "scenarios/demo.toml", "--ports", "auto", "--short"], 9);
     assert_eq!((code, said.as_str()), (Some(0), ""));
 }

@@ -6,11 +6,11 @@ use std::path::Path;
 
 use symbolon_engine::World as _;
 use symbolon_sim::coverage::{Coverage, Situation};
-use symbolon_sim::plan::{Plan, Verb, draw, draw_mixed};
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{Plan, StepAction, generate, generate_mixed};
 use symbolon_sim::report::CoverageReport;
 use symbolon_sim::scripts::Task;
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::{core_mode, turmoil_mode};
+use symbolon_sim::simulation::SimulationMode;
 
 /// The gate runs the core seeds below this. In turmoil mode it runs each operation that seeds can generate on a healthy
 /// cluster, so that a change of the generator does not change which routes it reaches.
@@ -115,8 +115,8 @@ fn plan(name: &str) -> Plan {
 }
 
 /// Runs a plan, which must pass, and returns its coverage.
-fn coverage(name: &str, plan: &Plan, world: World) -> Coverage {
-    let verdict = if world == World::Quick { core_mode::run(plan) } else { turmoil_mode::run(plan).verdict };
+fn coverage(name: &str, plan: &Plan, world: SimulationMode) -> Coverage {
+    let verdict = if world == SimulationMode::Quick { core_mode::run(plan) } else { turmoil_mode::run(plan).verdict };
     assert_eq!(verdict.failure, None, "{name}");
     verdict.coverage
 }
@@ -124,7 +124,7 @@ fn coverage(name: &str, plan: &Plan, world: World) -> Coverage {
 #[test]
 fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
-        (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &draw(seed), World::Quick)).collect();
+        (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
     let hits = |mark: Situation| all.iter().filter(|coverage| coverage.times(mark) > 0).count();
     let is_directed = |mark: &Situation| DIRECTED.iter().any(|(other, _)| other == mark);
     let never = Situation::ALL.iter().filter(|mark| hits(**mark) == 0 && !is_directed(mark));
@@ -135,7 +135,7 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
 #[test]
 fn plans_reach_the_situations_that_seeds_rarely_reach() {
     let mut missed = Vec::new();
-    for world in [World::Quick, World::Whole] {
+    for world in [SimulationMode::Quick, SimulationMode::Whole] {
         let unreached = DIRECTED.iter().filter(|(point, name)| coverage(name, &plan(name), world).times(*point) == 0);
         missed.extend(
             unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.mode())),
@@ -151,9 +151,9 @@ fn is_procedure(name: &str) -> bool {
 /// The steps of a plan for each operation that seeds generate.
 fn operations() -> Vec<(String, String)> {
     let mut all = BTreeMap::<String, BTreeSet<_>>::new();
-    for plan in (0..1000).map(|seed| draw_mixed(seed, true)) {
+    for plan in (0..1000).map(|seed| generate_mixed(seed, true)) {
         for step in plan.steps() {
-            let Verb::Perform(it) = &step.verb else { continue };
+            let StepAction::Perform(it) = &step.verb else { continue };
             let arguments = format!("by = {:?}, user = {:?}, app = {:?}", it.by, it.user, it.app);
             let is_usual = ["", "root"].contains(&it.by.as_str()) && !["desk", "jana"].contains(&it.user.as_str());
             all.entry(it.name.clone()).or_default().extend(is_usual.then_some(arguments));
@@ -183,7 +183,7 @@ fn scripts() -> impl Iterator<Item = (String, String)> {
 #[test]
 fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
-    (0..GATE_CORE_SEEDS).for_each(|seed| report.add(&core_mode::run(&World::Quick.with(None).draw(seed))));
+    (0..GATE_CORE_SEEDS).for_each(|seed| report.add(&core_mode::run(&SimulationMode::Quick.with(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
     let total: u64 = report.verdicts.values().sum();
     assert!(report.verdicts["either"] * 3 <= total, "too few definite verdicts: {:?}", report.verdicts);

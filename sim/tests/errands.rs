@@ -1,8 +1,8 @@
-//! Tests of errands: randomly drawn plans skip none of their errands, and hand-written plans get clear answers.
+//! Tests scripted operations in generated plans and in scenarios.
 
-use symbolon_sim::plan::{Plan, draw_everyday, draw_everyday_http};
+use symbolon_sim::modes::{core_mode, live, turmoil_mode};
+use symbolon_sim::plan::{Plan, generate_scripted, generate_scripted_http};
 use symbolon_sim::scripts::{Task, check_route_table};
-use symbolon_sim::worlds::{core_mode, live, turmoil_mode};
 
 fn plan(nodes: usize, steps: &str) -> Plan {
     Plan::parse("p.toml", &format!("story = \"s\"\nnodes = {nodes}\n{steps}")).expect("the text is a plan")
@@ -13,9 +13,9 @@ fn name(task: Task) -> String {
 }
 
 #[test]
-fn drawn_plans_skip_no_errand_and_are_read_back() {
+fn generated_plans_skip_no_script_and_round_trip() {
     for seed in 0..4 {
-        let drawn = Plan { forgiving: false, ..draw_everyday(seed) };
+        let drawn = Plan { forgiving: false, ..generate_scripted(seed) };
         let verdict = core_mode::run(&drawn);
         assert_eq!((verdict.failure, verdict.acts.len()), (None, drawn.acts.len()), "seed {seed}");
         let read = Plan::parse("p.toml", &drawn.to_toml()).expect("the text is a plan");
@@ -24,7 +24,7 @@ fn drawn_plans_skip_no_errand_and_are_read_back() {
 }
 
 #[test]
-fn a_lone_node_does_every_task() {
+fn single_node_passes_every_task() {
     let step = |(task, _): &(Task, usize)| format!("[[step]]\ndo = {{ errand = \"{}\" }}\n", name(*task));
     assert_eq!(
         core_mode::run(&plan(
@@ -37,8 +37,8 @@ fn a_lone_node_does_every_task() {
 }
 
 #[test]
-fn generated_errands_pass_over_http_and_replay_from_their_plan_file() {
-    let drawn = draw_everyday_http(5);
+fn generated_scripts_pass_over_http_and_replay_from_their_plan_file() {
+    let drawn = generate_scripted_http(5);
     let verdict = turmoil_mode::run(&drawn).verdict;
     assert_eq!((verdict.failure, verdict.acts.len()), (None, drawn.acts.len()));
     let read = Plan::parse("p.toml", &drawn.to_toml()).expect("the text is a plan");
@@ -51,7 +51,7 @@ fn role_table_lists_every_route_of_the_node() {
 }
 
 #[test]
-fn a_session_that_ends_behind_the_back_of_the_ledger_is_missed() {
+fn session_revoked_outside_the_ledger_fails_the_run() {
     let steps = ["errand = \"sign-in\"", "end-sessions = \"jan\"", "errand = \"look\""];
     let steps = steps.map(|verb| format!("[[step]]\non = \"n1\"\ndo = {{ {verb} }}\n")).concat();
     let failure = core_mode::run(&plan(2, &steps)).failure.expect("the session is gone");
@@ -59,12 +59,14 @@ fn a_session_that_ends_behind_the_back_of_the_ledger_is_missed() {
 }
 
 #[test]
-fn worlds_refuse_errands_that_they_cannot_run() {
+fn modes_reject_unsupported_scripts() {
     let routes = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"try-routes\" }\n");
-    assert!(turmoil_mode::cannot(&routes).is_none() && core_mode::cannot(&routes).is_some());
+    assert!(turmoil_mode::unsupported(&routes).is_none() && core_mode::unsupported(&routes).is_some());
     let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n");
     assert!(
-        turmoil_mode::cannot(&plan).is_none() && live::cannot(&plan).is_some() && core_mode::cannot(&plan).is_none()
+        turmoil_mode::unsupported(&plan).is_none()
+            && live::unsupported(&plan).is_some()
+            && core_mode::unsupported(&plan).is_none()
     );
 }
 

@@ -16,7 +16,7 @@ fn section(page: &str) -> (usize, usize) {
 }
 
 /// The standard output and standard error of a command, without the commit of the build.
-fn printed(command: &str, dir: &Path) -> String {
+fn command_output(command: &str, dir: &Path) -> String {
     let bin = Path::new(env!("CARGO_BIN_EXE_symbolon-sim")).parent().expect("it lies in a directory");
     let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
     let script = format!("{{ {command}\n}} 2>&1");
@@ -36,7 +36,7 @@ fn run(section: &str) -> String {
             is_shown = line == "```console";
         }
         match line.strip_prefix("$ ").filter(|_| is_shown) {
-            Some(command) => told += &format!("{line}\n{}", printed(command, dir.path())),
+            Some(command) => told += &format!("{line}\n{}", command_output(command, dir.path())),
             None if is_shown && !line.starts_with("```") => {}
             None => told += &format!("{line}\n"),
         }
@@ -52,7 +52,7 @@ fn times(text: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn the_example_is_what_its_commands_print() {
+fn documented_example_matches_command_output() {
     let page = std::fs::read_to_string(PAGE).expect("the page is there");
     let (begin, end) = section(&page);
     let told = run(&page[begin..end]);
@@ -71,7 +71,7 @@ fn the_example_is_what_its_commands_print() {
 }
 
 #[test]
-fn the_text_speaks_of_what_is_shown() {
+fn example_prose_matches_the_shown_output() {
     let page = std::fs::read_to_string(PAGE).expect("the page is there");
     let (begin, end) = section(&page);
     let (shown, text): (Vec<(usize, &str)>, Vec<(usize, &str)>) =

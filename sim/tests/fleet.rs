@@ -1,5 +1,5 @@
-//! Tests the fleet by its command line: shares add up, failures are kept and named, wrong arguments are refused, and
-//! interrupted runs end cleanly.
+//! Tests the seed runner's command line: merging shares, saving and reporting failures, invalid arguments, and
+//! interruption.
 
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
@@ -16,7 +16,7 @@ fn sim(arguments: &[&str]) -> Output {
 }
 
 /// Runs a command that must end with this exit code, and returns its output.
-fn said(code: i32, arguments: &[&str]) -> String {
+fn expect_exit(code: i32, arguments: &[&str]) -> String {
     let Output { status, stdout, stderr } = sim(arguments);
     let (out, err) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     assert_eq!(status.code(), Some(code), "{arguments:?}\n{out}\n{err}");
@@ -24,15 +24,15 @@ fn said(code: i32, arguments: &[&str]) -> String {
 }
 
 /// Runs a command that must be refused, and returns the error message.
-fn refused(arguments: &[&str]) -> String {
+fn expect_error(arguments: &[&str]) -> String {
     let Output { status, stdout, stderr } = sim(arguments);
     let err = String::from_utf8_lossy(&stderr).into_owned();
     assert_eq!(status.code(), Some(2), "{arguments:?}\n{}\n{err}", String::from_utf8_lossy(&stdout));
     err
 }
 
-/// The lines of a fleet without times, which differ from run to run. Failures are in the order of their seeds.
-fn timeless(text: &str) -> Vec<Value> {
+/// The seed runner's output without timings, which vary between runs. Failures are sorted by seed.
+fn without_timings(text: &str) -> Vec<Value> {
     let mut lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("every line is JSON")).collect();
     for line in &mut lines {
@@ -48,7 +48,7 @@ fn timeless(text: &str) -> Vec<Value> {
     lines
 }
 
-/// Runs a share of a fleet, and writes its output to a file.
+/// Runs one share of the seeds and writes its output to a file.
 fn share(dir: &Path, name: &str, arguments: &[&str]) -> String {
     let mut all = vec!["fuzz", "--json", "--failures", "1000"];
     all.extend(arguments);
@@ -65,7 +65,7 @@ fn scratch() -> tempfile::TempDir {
 
 #[test]
 fn fuzz_prints_a_summary() {
-    let text = said(0, &["fuzz", "--seeds", "0..4", "--jobs", "2"]);
+    let text = expect_exit(0, &["fuzz", "--seeds", "0..4", "--jobs", "2"]);
     assert!(text.starts_with("4 of 4 seeds in 0..4, core mode: 4 passed, 0 failed\n"), "{text}");
     for figure in ["per CPU-second", "frames delivered", "convergence after the heal: p50", "coverage", "commit"] {
         assert!(text.contains(figure), "no {figure} in {text}");
@@ -82,14 +82,17 @@ fn merged_shares_equal_the_run_of_one_machine() {
         })
         .collect();
     let alone = share(dir.path(), "alone", &fleet);
-    let alone = timeless(&std::fs::read_to_string(alone).expect("the output was written"));
+    let alone = without_timings(&std::fs::read_to_string(alone).expect("the output was written"));
     assert!(alone.len() > 4, "nothing failed, so nothing is shown: {alone:?}");
-    let merged = said(1, &["merge", "--json", &shards[2], &shards[0], &shards[1]]);
-    assert_eq!(timeless(&merged), alone);
+    let merged = expect_exit(1, &["merge", "--json", &shards[2], &shards[0], &shards[1]]);
+    assert_eq!(without_timings(&merged), alone);
     let one = dir.path().join("all");
     let texts = shards.iter().map(|shard| std::fs::read_to_string(shard).expect("the output was written"));
     std::fs::write(&one, texts.collect::<String>()).expect("the directory is there");
-    assert_eq!(timeless(&said(1, &["merge", "--json", one.to_str().expect("the path is text")])), alone);
+    assert_eq!(
+        without_timings(&expect_exit(1, &["merge", "--json", one.to_str().expect("the path is text")])),
+        alone
+    );
 }
 
 #[test]
@@ -102,8 +105,11 @@ fn skipped_steps_are_reported_and_merged() {
     };
     let [low, high] = parts.each_ref().map(|file| steps(&std::fs::read_to_string(file).unwrap()));
     let (total, missing) = (low[0] + high[0], low[1] + high[1]);
-    assert_eq!(steps(&said(0, &["merge", "--json", &parts[0], &parts[1]])), [total, missing, 1000 * missing / total]);
-    let text = said(0, &["merge", &parts[0], &parts[1]]);
+    assert_eq!(
+        steps(&expect_exit(0, &["merge", "--json", &parts[0], &parts[1]])),
+        [total, missing, 1000 * missing / total]
+    );
+    let text = expect_exit(0, &["merge", &parts[0], &parts[1]]);
     assert!(text.contains(&format!("{missing} of {total} steps (")) && !text.contains("steps:"), "{text}");
 }
 
@@ -112,9 +118,9 @@ fn adjacent_ranges_are_merged_into_one() {
     let dir = scratch();
     let (low, high) =
         (share(dir.path(), "low", &["--seeds", "0..2"]), share(dir.path(), "high", &["--seeds", "2..4"]));
-    let merged = said(0, &["merge", "--json", &high, &low]);
-    let alone = said(0, &["fuzz", "--json", "--seeds", "0..4"]);
-    assert_eq!(timeless(&merged), timeless(&alone));
+    let merged = expect_exit(0, &["merge", "--json", &high, &low]);
+    let alone = expect_exit(0, &["fuzz", "--json", "--seeds", "0..4"]);
+    assert_eq!(without_timings(&merged), without_timings(&alone));
 }
 
 #[test]
@@ -122,12 +128,12 @@ fn merge_names_missing_shares() {
     let dir = scratch();
     let first = share(dir.path(), "first", &["--seeds", "0..3", "--shard", "1/3"]);
     let third = share(dir.path(), "third", &["--seeds", "0..3", "--shard", "3/3"]);
-    let message = refused(&["merge", &first, &third]);
+    let message = expect_error(&["merge", &first, &third]);
     assert!(message.contains("shard 2/3 of 0..3"), "{message}");
     let text = std::fs::read_to_string(&first).expect("the output was written");
     let head = text.lines().next().expect("the head is there").to_owned();
     std::fs::write(&first, head).expect("the directory is there");
-    let message = refused(&["merge", &first]);
+    let message = expect_error(&["merge", &first]);
     assert!(message.contains("the totals of shard 1/3 of 0..3 ("), "{message}");
 }
 
@@ -156,17 +162,17 @@ fn merge_refuses_results_that_do_not_belong_together() {
         (changed("headless", &head, ""), "not preceded by a `head` line"),
     ];
     for (file, why) in cases {
-        let message = refused(&["merge", &first, &file]);
+        let message = expect_error(&["merge", &first, &file]);
         assert!(message.contains(why), "{file}: {message}");
     }
-    let message = refused(&["merge", "nowhere.jsonl"]);
+    let message = expect_error(&["merge", "nowhere.jsonl"]);
     assert!(message.contains("nowhere.jsonl"), "{message}");
 }
 
 /// The build of the binary, which alone is stamped with the commit.
 fn binary_build() -> symbolon_engine::Build {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let output = said(0, &["fuzz", "--seeds", "0..1", "--json"]);
+    let output = expect_exit(0, &["fuzz", "--seeds", "0..1", "--json"]);
     let (_, rest) = output.split_once("\"commit\":\"").expect("the first line names the commit");
     let commit = rest.split('"').next().unwrap_or_default().to_owned();
     assert!(commit != "unknown" || !root.join(".git/logs/HEAD").exists(), "the binary is not stamped");
@@ -176,7 +182,8 @@ fn binary_build() -> symbolon_engine::Build {
 #[test]
 fn a_failure_begins_with_the_command_that_repeats_it() {
     let stamp = binary_build();
-    let text = said(1, &["fuzz", "--seeds", "1..300", "--jobs", "1", "--failures", "1", "--bug", "lose-writes"]);
+    let text =
+        expect_exit(1, &["fuzz", "--seeds", "1..300", "--jobs", "1", "--failures", "1", "--bug", "lose-writes"]);
     let mut lines = text.lines();
     let line = lines.next().expect("there is a line");
     let sentence = lines.next().expect("there is a second line").trim();
@@ -184,7 +191,7 @@ fn a_failure_begins_with_the_command_that_repeats_it() {
     assert_eq!(stamped, format!("commit {}, lock {}", stamp.commit, stamp.lock));
     let words: Vec<&str> = command.split(' ').collect();
     assert_eq!(words[..2], ["symbolon-sim", "replay"]);
-    let again = said(1, &words[1..]);
+    let again = expect_exit(1, &words[1..]);
     assert_eq!(again.lines().last(), Some(format!("FAIL {sentence}").as_str()));
     assert_eq!(stamp.lock.len(), 12);
     assert!(stamp.commit == "unknown" || stamp.commit.bytes().all(|byte| byte.is_ascii_hexdigit()), "{stamp:?}");
@@ -196,7 +203,7 @@ fn the_plan_of_a_failing_seed_is_kept() {
     let keep = dir.path().join("new/failures");
     let keep = keep.to_str().expect("the path is text");
     let planted = ["--bug", "lose-writes"];
-    said(
+    expect_exit(
         1,
         &[&["fuzz", "--seeds", "1..300", "--failures", "1", "--jobs", "1", "--keep", keep], &planted[..]].concat(),
     );
@@ -209,7 +216,7 @@ fn the_plan_of_a_failing_seed_is_kept() {
     let (seed, check) = name.split_once('-').expect("the name is SEED-CHECK");
     assert!(seed.parse::<u64>().is_ok(), "{name}");
     let file = file.to_str().expect("the path is text");
-    let again = said(1, &[&["replay", file], &planted[..]].concat());
+    let again = expect_exit(1, &[&["replay", file], &planted[..]].concat());
     assert!(again.lines().last().is_some_and(|line| line.starts_with(&format!("FAIL {check} at"))), "{again}");
 }
 
@@ -232,19 +239,19 @@ fn wrong_arguments_are_refused() {
         (&["determinism", "--seeds", "0..1", "--against", "no/such/program"], "no/such/program"),
     ];
     for (arguments, why) in cases {
-        let message = refused(arguments);
+        let message = expect_error(arguments);
         assert!(message.contains(why), "{arguments:?}: {message}");
     }
-    assert!(refused(&["merge"]).contains("FILES"));
+    assert!(expect_error(&["merge"]).contains("FILES"));
 }
 
 #[test]
-fn a_used_up_budget_is_no_failure() {
-    let text = said(0, &["fuzz", "--seeds", "0..1000000", "--budget", "1s", "--jobs", "1"]);
+fn exhausted_budget_is_not_a_failure() {
+    let text = expect_exit(0, &["fuzz", "--seeds", "0..1000000", "--budget", "1s", "--jobs", "1"]);
     assert!(text.lines().next().is_some_and(|line| line.ends_with("0 failed; time limit reached")), "{text}");
 }
 
-/// Interrupts a fleet, and returns its exit code and its last line.
+/// Interrupts the seed runner and returns its exit code and last line.
 fn interrupted(signal: Signal, more: &[&str]) -> (Option<i32>, Value) {
     let mut child = Command::new(BINARY)
         .args(["fuzz", "--json", "--seeds", "1..1000000", "--failures", "1000000", "--jobs", "1"])
@@ -267,7 +274,7 @@ fn interrupted(signal: Signal, more: &[&str]) -> (Option<i32>, Value) {
 }
 
 #[test]
-fn an_interrupted_fleet_prints_its_totals() {
+fn interrupted_seed_run_prints_its_totals() {
     for signal in [Signal::INT, Signal::TERM] {
         let (code, sum) = interrupted(signal, &[]);
         assert_eq!((code, &sum["kind"], &sum["ended"]), (Some(130), &"sum".into(), &"interrupted".into()));
@@ -279,7 +286,7 @@ fn an_interrupted_fleet_prints_its_totals() {
 
 #[test]
 fn a_seed_has_one_trace_however_it_is_run() {
-    let text = said(0, &["determinism", "--seeds", "0..3"]);
+    let text = expect_exit(0, &["determinism", "--seeds", "0..3"]);
     assert_eq!(text, "3 seeds produced identical traces alone, after other seeds and on 2 threads\n");
 }
 
@@ -290,7 +297,8 @@ fn the_first_step_that_differs_is_named() {
     std::fs::write(&other, format!("#!/bin/sh\nexec '{BINARY}' \"$@\" --bug lose-writes\n"))
         .expect("the disk has room");
     std::fs::set_permissions(&other, PermissionsExt::from_mode(0o755)).expect("the file is ours");
-    let text = said(1, &["determinism", "--seeds", "1..3", "--against", other.to_str().expect("the path is text")]);
+    let text =
+        expect_exit(1, &["determinism", "--seeds", "1..3", "--against", other.to_str().expect("the path is text")]);
     assert!(text.starts_with("traces differ when run in two processes: seeds 1"), "{text}");
     assert!(text.contains(" differs:\n"), "{text}");
     let [one, other] = ["  - ", "  + "].map(|mark| text.lines().find_map(|line| line.strip_prefix(mark)));

@@ -1,16 +1,16 @@
 //! Tests of a recorded history: the timeline shows nodes becoming equal, the story names the cause of a failure, the
 //! page needs no other files, and `explain` finds the moment at which a failure became certain.
 
-use symbolon_engine::explain::{Effort, explain};
-use symbolon_engine::history::{Entry, Fate, History, Kind, Loss};
+use symbolon_engine::explain::{ExplainBudget, explain};
+use symbolon_engine::history::{DeliveryOutcome, Entry, History, HistoryEvent, LossReason};
 use symbolon_engine::report::causes::Tracer;
+use symbolon_engine::report::describe;
 use symbolon_engine::report::html::{Page, page};
 use symbolon_engine::report::story::story;
 use symbolon_engine::report::timeline::{Detail, timeline};
-use symbolon_engine::report::words;
-use symbolon_sim::plan::{Plan, draw};
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::core_mode;
+use symbolon_sim::modes::core_mode;
+use symbolon_sim::plan::{Plan, generate};
+use symbolon_sim::simulation::SimulationMode;
 
 /// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has
 /// time to learn of the deletion.
@@ -45,7 +45,7 @@ client = { id = "shop", is = "gone" }
 "#;
 
 /// Half of all requests are lost, so it depends on chance whether the change arrives in time.
-const LUCK: &str = r#"
+const LOSSY_PLAN: &str = r#"
 story = "A client is expected soon, and half of what is sent gets lost."
 nodes = 2
 [gossip]
@@ -64,24 +64,24 @@ on = "n2"
 client = { id = "shop", is = "visible" }
 "#;
 
-fn told(text: &str) -> History {
+fn history_of(text: &str) -> History {
     let plan = Plan::parse("split.toml", text).expect("the plan is sound");
-    *core_mode::tell(&plan).history.expect("the history was asked for")
+    *core_mode::run_with_history(&plan).history.expect("the history was asked for")
 }
 
 #[test]
 fn recording_changes_nothing() {
     for seed in 0..6 {
-        let plan = draw(seed);
-        let (silent, told) = (core_mode::run(&plan), core_mode::tell(&plan));
+        let plan = generate(seed);
+        let (silent, told) = (core_mode::run(&plan), core_mode::run_with_history(&plan));
         assert_eq!(silent.trace, told.trace, "seed {seed}");
         assert!(silent.history.is_none());
     }
 }
 
 #[test]
-fn the_timeline_shows_nodes_becoming_equal() {
-    let text = timeline(&told(SPLIT), Detail::Usual);
+fn timeline_shows_convergence() {
+    let text = timeline(&history_of(SPLIT), Detail::Usual);
     let lines: Vec<&str> = text.lines().collect();
     let heads: Vec<&str> = lines[0].split_whitespace().collect();
     assert_eq!(heads, ["time", "node", "event", "n1", "n2", "n3", "n4"]);
@@ -93,7 +93,7 @@ fn the_timeline_shows_nodes_becoming_equal() {
     assert!(!all_equal(deleted), "{text}");
     assert!(states(lines[lines.len() - 1])[0] != states(lines[lines.len() - 1])[1], "n4 stays behind: {text}");
     assert!(lines.iter().any(|line| line.contains("n3    down")), "{text}");
-    assert_eq!(text, timeline(&told(SPLIT), Detail::Usual));
+    assert_eq!(text, timeline(&history_of(SPLIT), Detail::Usual));
 }
 
 /// Node records and wrapping keys are part of the state, although no step of a plan names them.
@@ -105,8 +105,8 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
             "story = \"s\"\nnodes = 2\n[[step]]\nat = \"2s\"\ndo = {{ partition = [[\"n1\"], [\"n2\"]], for = \"1s\" }}\n\
              [[step]]\non = \"n1\"\ndo = {{ {step} }}\n{converged}"
         );
-        let history = told(&plan);
-        let met = history.entries.iter().position(|entry| matches!(entry.kind, Kind::Expected { .. }));
+        let history = history_of(&plan);
+        let met = history.entries.iter().position(|entry| matches!(entry.kind, HistoryEvent::Expected { .. }));
         let (before, after) = history.entries.split_at(met.expect("the nodes converge"));
         let is_equal = |entry: &Entry| entry.states[0] == entry.states[1];
         assert!(is_equal(&after[0]), "{step}");
@@ -119,7 +119,7 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
 #[test]
 fn the_timeline_contains_no_random_ids() {
     for seed in 0..8 {
-        let history = core_mode::tell(&draw(seed)).history.expect("the history was asked for");
+        let history = core_mode::run_with_history(&generate(seed)).history.expect("the history was asked for");
         let text = timeline(&history, Detail::All);
         let random =
             |word: &&str| word.len() >= 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
@@ -130,7 +130,7 @@ fn the_timeline_contains_no_random_ids() {
 
 #[test]
 fn the_story_names_the_cause() {
-    let sentences = story(&told(SPLIT));
+    let sentences = story(&history_of(SPLIT));
     let text: Vec<&str> = sentences.iter().map(|sentence| sentence.text.as_str()).collect();
     let told = |words: &str| text.iter().position(|line| line.contains(words));
     let split = told("partition n1 n2 n3 | n4").unwrap_or_else(|| panic!("{text:#?}"));
@@ -144,30 +144,31 @@ fn the_story_names_the_cause() {
 
 /// The causes of the entry that has these words at this node, as text.
 fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
-    let is_it = |entry: &Entry| entry.node == Some(node) && words::entry(history, entry).starts_with(words);
+    let is_it = |entry: &Entry| entry.node == Some(node) && describe::entry(history, entry).starts_with(words);
     let place = history.entries.iter().rposition(is_it).unwrap_or_else(|| panic!("{words:?} never happened"));
     let causes = Tracer::new(history).causes(place).entries;
     let told = causes.iter().map(|cause| &history.entries[*cause]);
-    told.map(|entry| format!("{} {}", history.node(entry.node.unwrap_or(node)), words::entry(history, entry)))
+    told.map(|entry| format!("{} {}", history.node(entry.node.unwrap_or(node)), describe::entry(history, entry)))
         .collect()
 }
 
 #[test]
 fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
-    let history = told(SPLIT);
+    let history = history_of(SPLIT);
     // The step, and the change that was made durable with it, have the same words.
     assert_eq!(causes_of(&history, 1, "merge 3 cells from n1: client shop"), ["n1 delete client shop"; 2]);
     assert_eq!(causes_of(&history, 2, "up"), ["n3 kill for 300ms", "n3 down"]);
-    let place = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::RoundFailed { with: 3, .. }));
+    let place =
+        history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::RoundFailed { with: 3, .. }));
     let causes = Tracer::new(&history).causes(place.expect("n4 did not answer"));
-    let is_cut = |cause: &usize| matches!(history.entries[*cause].kind, Kind::Cut { .. });
+    let is_cut = |cause: &usize| matches!(history.entries[*cause].kind, HistoryEvent::Cut { .. });
     assert!(causes.entries.iter().any(is_cut) && causes.messages.len() == 1, "{causes:?}");
 }
 
 #[test]
 fn an_entry_has_few_causes_and_all_are_earlier() {
     for seed in 0..8 {
-        let history = core_mode::tell(&draw(seed)).history.expect("it was asked for");
+        let history = core_mode::run_with_history(&generate(seed)).history.expect("it was asked for");
         let tracer = Tracer::new(&history);
         let counts = (0..history.entries.len()).map(|place| {
             let causes = tracer.causes(place);
@@ -182,8 +183,8 @@ fn an_entry_has_few_causes_and_all_are_earlier() {
 
 #[test]
 fn messages_are_recorded_with_their_outcome() {
-    let history = told(SPLIT);
-    let cut = history.messages.iter().filter(|message| message.fate == Fate::Lost(Loss::Cut));
+    let history = history_of(SPLIT);
+    let cut = history.messages.iter().filter(|message| message.fate == DeliveryOutcome::Lost(LossReason::Cut));
     assert!(cut.clone().count() > 0);
     assert!(cut.clone().all(|message| message.from == 3 || message.to == 3), "only n4 is cut off");
     for message in &history.messages {
@@ -192,12 +193,12 @@ fn messages_are_recorded_with_their_outcome() {
         }
     }
     assert!(history.entries.windows(2).all(|pair| pair[0].at_ms <= pair[1].at_ms));
-    assert!(history.entries.iter().any(|entry| matches!(entry.kind, Kind::Merged { .. })));
+    assert!(history.entries.iter().any(|entry| matches!(entry.kind, HistoryEvent::Merged { .. })));
 }
 
 #[test]
 fn the_page_needs_no_other_files() {
-    let history = told(SPLIT);
+    let history = history_of(SPLIT);
     let told = story(&history);
     let weather = ["calm </script>".to_owned()];
     let (title, about, replay) = ("A <split>", "More of it.", "replay");
@@ -212,11 +213,12 @@ fn the_page_needs_no_other_files() {
 #[test]
 fn explain_finds_when_a_failure_became_certain() {
     let plan = Plan::parse("split.toml", SPLIT).expect("the plan is sound");
-    let explained = explain(&World::Quick.with(None), &plan, Effort { points: 4, salts: 2 }).expect("the plan fails");
+    let explained = explain(&SimulationMode::Quick.with(None), &plan, ExplainBudget { points: 4, salts: 2 })
+        .expect("the plan fails");
     assert_eq!(explained.open_ms, None, "the plan alone brings it about");
     let lucky = |seed: u64| {
-        let plan = Plan { seed, ..Plan::parse("luck.toml", LUCK).expect("the plan is sound") };
-        explain(&World::Quick.with(None), &plan, Effort { points: 4, salts: 6 })
+        let plan = Plan { seed, ..Plan::parse("luck.toml", LOSSY_PLAN).expect("the plan is sound") };
+        explain(&SimulationMode::Quick.with(None), &plan, ExplainBudget { points: 4, salts: 6 })
     };
     let explained = (0..40).find_map(lucky).expect("some seed has bad luck");
     let open_ms = explained.open_ms.expect("other draws help at the beginning");
@@ -267,8 +269,8 @@ fn a_failure_uses_the_names_of_the_plan() {
 
 /// The sentences that report the failure of a plan.
 fn failure_report(plan: &str) -> String {
-    let history = told(&format!("story = 'The last expectation is false.'\nnodes = 2\n{plan}"));
-    let failure = words::entry(&history, history.failure().expect("the plan fails"));
+    let history = history_of(&format!("story = 'The last expectation is false.'\nnodes = 2\n{plan}"));
+    let failure = describe::entry(&history, history.failure().expect("the plan fails"));
     story(&history).iter().fold(failure, |text, sentence| format!("{text}\n{}", sentence.text))
 }
 
@@ -291,12 +293,13 @@ fn a_superseded_cutoff_counts_as_received() {
 fn a_change_is_attributed_to_the_peer_whose_message_was_merged() {
     let mut attributed = 0;
     for seed in 0..6 {
-        let history = core_mode::tell(&draw(seed)).history.expect("the history was requested");
+        let history = core_mode::run_with_history(&generate(seed)).history.expect("the history was requested");
         for holding in history.items.iter().filter(|item| !item.is_record).flat_map(|item| &item.spread) {
             let Some(sender) = holding.message.map(|message| history.messages[message].from) else { continue };
             let entries = history.entries[holding.after..].iter().take_while(|entry| entry.at_ms == holding.at_ms);
             let mut own = entries.filter(|entry| entry.node == Some(holding.node));
-            let is_merged = own.any(|entry| matches!(entry.kind, Kind::Merged { from, .. } if from == sender));
+            let is_merged =
+                own.any(|entry| matches!(entry.kind, HistoryEvent::Merged { from, .. } if from == sender));
             assert!(is_merged, "seed {seed}: {holding:?}");
             attributed += 1;
         }
@@ -333,7 +336,7 @@ fn a_divergence_names_the_differing_objects() {
 
 #[test]
 fn only_the_full_timeline_shows_routine_key_exchange() {
-    let history = told(include_str!("../../scenarios/split-and-heal.toml"));
+    let history = history_of(include_str!("../../scenarios/split-and-heal.toml"));
     assert!(!timeline(&history, Detail::Usual).contains("is fetched"));
     assert!(timeline(&history, Detail::All).contains("is fetched"));
 }

@@ -7,11 +7,11 @@ use serde_json::json;
 use symbolon_engine::history::{Details, WriteOutcome};
 use symbolon_engine::{Inspection, Reseed, RunMode, World as _};
 use symbolon_sim::history::MAX_TEXT_CHARS;
+use symbolon_sim::modes::core_mode::ActiveMutant;
 use symbolon_sim::plan::Plan;
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::core_mode::Planted;
+use symbolon_sim::simulation::SimulationMode;
 
-const MODES: [World; 2] = [World::Quick, World::Whole];
+const MODES: [SimulationMode; 2] = [SimulationMode::Quick, SimulationMode::Whole];
 
 /// Two clients are created at the same time, a token is revoked, and a user is added and disabled.
 const REQUESTS: &str = r#"
@@ -179,7 +179,8 @@ fn a_failed_write_is_in_the_story() {
 
 #[test]
 fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
-    for (mode, node) in [(World::Quick, "n1"), (World::Whole, "n1"), (World::Quick, "n2")] {
+    for (mode, node) in [(SimulationMode::Quick, "n1"), (SimulationMode::Whole, "n1"), (SimulationMode::Quick, "n2")]
+    {
         let tear = format!("[[step]]\nat = \"900ms\"\non = \"{node}\"\ndo = {{ tear-disk = true, for = \"10ms\" }}");
         let create = "[[step]]\nat = \"2s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
         let wait = "[[step]]\ndo = { wait = \"400ms\" }";
@@ -194,7 +195,7 @@ fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
 
 #[test]
 fn the_story_of_the_mutant_lose_writes_names_the_lost_write() {
-    let world = World::Quick.with(Some(Planted::LoseWrites));
+    let world = SimulationMode::Quick.with(Some(ActiveMutant::LoseWrites));
     let mut runs = (0..20).map(|seed| world.inspect(&world.draw(seed), None));
     let failed = runs.find(|inspection| inspection.verdict.failure.is_some()).expect("the mutant is caught");
     position(&failed, &["silently loses"]);
@@ -205,7 +206,7 @@ fn long_lists_are_bounded_and_begin_with_the_latest_change() {
     let many = "[[step]]\nat = \"1s\"\non = \"n1\"\ndo = { create-clients = \"app\", count = 30 }";
     let shop = "[[step]]\nat = \"2s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
     let wait = "[[step]]\ndo = { wait = \"200ms\" }";
-    let details = World::Quick.with(None).inspect(&plan(&format!("{many}\n{shop}\n{wait}")), None).details;
+    let details = SimulationMode::Quick.with(None).inspect(&plan(&format!("{many}\n{shop}\n{wait}")), None).details;
     let clients = final_state(&details, 0)["clients"];
     assert!(clients.starts_with("shop:") && clients.ends_with(" more"), "{clients}");
     let values = details.states.iter().flat_map(|state| &state.changed).filter_map(|(_, value)| value.as_ref());

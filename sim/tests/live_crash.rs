@@ -1,5 +1,4 @@
-//! Power cuts: what a node acknowledged before `kill -9` survives on the node, and reaches its peers. Real processes,
-//! real disks.
+//! Tests with real processes and disks that writes acknowledged before `kill -9` survive and replicate.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -8,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use symbolon_sim::plan::verb::Auth;
-use symbolon_sim::worlds::live::Cluster;
-use symbolon_sim::worlds::live::api::{Api, GossipStats, Session};
-use symbolon_sim::worlds::live::cluster::{PASSWORD, USER};
+use symbolon_sim::modes::live::Cluster;
+use symbolon_sim::modes::live::api::{Api, GossipStats, Session};
+use symbolon_sim::modes::live::cluster::{PASSWORD, USER};
+use symbolon_sim::plan::action::Auth;
 
 const CRASHES: usize = 20;
 const WRITERS: usize = 4;
@@ -22,7 +21,7 @@ const PEERS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Creates clients until the node is killed, and lists those that were acknowledged. A refusal before the kill is a
 /// failure.
-async fn write_until_death(api: Api, admin: Session, dying: Arc<AtomicBool>, acknowledged: Arc<Mutex<Vec<String>>>) {
+async fn write_until_killed(api: Api, admin: Session, dying: Arc<AtomicBool>, acknowledged: Arc<Mutex<Vec<String>>>) {
     loop {
         match api.create_client(&admin, "written", Auth::ClientSecretPost, "").await {
             Ok(client) => acknowledged.lock().unwrap().push(client.id),
@@ -40,7 +39,7 @@ async fn crash(cluster: &Cluster, admins: &[Session], victim: usize, count: usiz
     let api = cluster.nodes()[victim].api.clone();
     let dying = Arc::<AtomicBool>::default();
     let admin = &admins[victim];
-    let write = || write_until_death(api.clone(), admin.clone(), dying.clone(), acknowledged.clone());
+    let write = || write_until_killed(api.clone(), admin.clone(), dying.clone(), acknowledged.clone());
     let writers: Vec<_> = (0..WRITERS).map(|_| tokio::spawn(write())).collect();
     let begin = Instant::now();
     // The kill follows an answer without a pause: a write that was acknowledged too early can only be lost then.
@@ -57,7 +56,7 @@ async fn crash(cluster: &Cluster, admins: &[Session], victim: usize, count: usiz
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_survives_twenty_power_cuts() {
+async fn acknowledged_writes_survive_twenty_crashes() {
     let (cluster, admins) = common::cluster(3, false).await;
     let mut all = Vec::new();
     for turn in 0..CRASHES {
@@ -70,7 +69,7 @@ async fn what_was_acknowledged_survives_twenty_power_cuts() {
         }
         for (node, admin) in cluster.nodes().iter().zip(&admins) {
             for id in &acknowledged {
-                common::sees(&node.api, admin, id, PEERS_WITHIN).await;
+                common::await_client(&node.api, admin, id, PEERS_WITHIN).await;
             }
         }
         all.extend(acknowledged);
@@ -111,7 +110,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     assert_eq!(node_after, node_before, "its identity lies in a file of its own");
     assert_ne!(incarnation_after, incarnation_before, "a dot is never used twice");
     for client in &clients {
-        common::sees(&node.api, &admins[victim], &client.id, Duration::from_secs(10)).await;
+        common::await_client(&node.api, &admins[victim], &client.id, Duration::from_secs(10)).await;
     }
     let token = node.api.token(&clients[0], None).await.unwrap();
     common::converged(&cluster, &admins).await;
@@ -122,6 +121,6 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     .await;
     // Peers must treat the node's next write as new, and not as a repeat from its former incarnation.
     let fresh = node.api.create_client(&admins[victim], "fresh", Auth::None, "").await.unwrap();
-    common::sees(peer, &admins[2], &fresh.id, Duration::from_secs(5)).await;
+    common::await_client(peer, &admins[2], &fresh.id, Duration::from_secs(5)).await;
     cluster.end().await.unwrap();
 }

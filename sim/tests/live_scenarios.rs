@@ -5,21 +5,21 @@
 
 use std::time::{Duration, Instant};
 
+use symbolon_sim::modes::live::cluster::NodeConfigError;
+use symbolon_sim::modes::live::{ActOutcome, LiveRun, Ports, Progress, unsupported};
 use symbolon_sim::plan::Plan;
-use symbolon_sim::worlds::live::cluster::Misconfigured;
-use symbolon_sim::worlds::live::{ActOutcome, Live, Ports, Progress, cannot};
 
 /// No plan here may take longer, however busy the machine is.
-const BOUND: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 const HEAD: &str = r#"
 story = "A test."
 gossip = { interval = "200ms", heartbeat = "1s", round-timeout = "1s" }
 "#;
 
-struct Unseen;
+struct NoProgress;
 
-impl Progress for Unseen {
+impl Progress for NoProgress {
     fn tell(&self, _passed: Duration, _whole: Duration, _requests: u64, _failures: u64) {}
 }
 
@@ -31,11 +31,11 @@ fn plan(text: &str) -> Plan {
 async fn run(text: &str) -> Vec<ActOutcome> {
     let run = async {
         let plan = plan(text);
-        assert_eq!(cannot(&plan), None);
-        let (mut live, started) = Live::start(&plan, Ports::Auto, true).await.unwrap();
+        assert_eq!(unsupported(&plan), None);
+        let (mut live, started) = LiveRun::start(&plan, Ports::Auto, true).await.unwrap();
         let mut outcomes = vec![started];
         for act in &plan.acts {
-            outcomes.extend(live.act(act, &Unseen).await);
+            outcomes.extend(live.act(act, &NoProgress).await);
             if outcomes.iter().any(|outcome| outcome.saw.is_err()) {
                 return (outcomes, live);
             }
@@ -43,13 +43,13 @@ async fn run(text: &str) -> Vec<ActOutcome> {
         outcomes.extend(live.finish().await);
         (outcomes, live)
     };
-    let (outcomes, live) = tokio::time::timeout(BOUND, run).await.expect("in time");
+    let (outcomes, live) = tokio::time::timeout(TIMEOUT, run).await.expect("in time");
     live.cluster().end().await.unwrap();
     outcomes
 }
 
-/// Runs a plan in which everything holds.
-async fn holds(text: &str) -> Vec<ActOutcome> {
+/// Runs a plan that must pass.
+async fn assert_passes(text: &str) -> Vec<ActOutcome> {
     let outcomes = run(text).await;
     let failed: Vec<_> = outcomes.iter().filter(|outcome| outcome.saw.is_err()).collect();
     assert!(failed.is_empty(), "{failed:#?}");
@@ -57,8 +57,8 @@ async fn holds(text: &str) -> Vec<ActOutcome> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_split_parts_a_bridge_joins_and_a_deletion_wins() {
-    holds(
+async fn partitioned_nodes_sync_through_a_bridge_and_deletion_wins() {
+    assert_passes(
         r#"
         nodes = 4
         weather = { latency = { min = "1ms", max = "10ms" } }
@@ -98,8 +98,8 @@ async fn a_split_parts_a_bridge_joins_and_a_deletion_wins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_way_of_a_link_is_cut_and_clogged_alone() {
-    holds(
+async fn cuts_and_clogs_affect_only_one_direction() {
+    assert_passes(
         r#"
         nodes = 2
         [[step]]
@@ -142,7 +142,7 @@ async fn each_way_of_a_link_is_cut_and_clogged_alone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_and_changes_outlive_a_rolling_restart() {
-    holds(
+    assert_passes(
         r#"
         nodes = 3
         [[step]]
@@ -188,8 +188,8 @@ async fn tokens_and_changes_outlive_a_rolling_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn disks_are_lost_torn_put_back_slow_and_full_and_nothing_is_forgotten() {
-    let outcomes = holds(
+async fn data_survives_lost_torn_restored_slow_and_full_disks() {
+    let outcomes = assert_passes(
         r#"
         nodes = 3
         [[step]]
@@ -240,8 +240,8 @@ async fn disks_are_lost_torn_put_back_slow_and_full_and_nothing_is_forgotten() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_refuses_what_is_not_kept() {
-    holds(
+async fn node_with_full_disk_rejects_writes() {
+    assert_passes(
         r#"
         nodes = 1
         [[step]]
@@ -262,8 +262,8 @@ async fn a_full_disk_refuses_what_is_not_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_sessions_and_strangers_bytes() {
-    let outcomes = holds(
+async fn key_session_and_forged_frame_steps_pass_in_live_mode() {
+    let outcomes = assert_passes(
         r#"
         nodes = 3
         absent = ["n3"]
@@ -322,9 +322,9 @@ async fn keys_sessions_and_strangers_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_step_with_a_time_waits_for_nobody_and_the_next_waits_for_it() {
+async fn timed_step_starts_without_waiting_and_blocks_the_next_untimed_step() {
     let begin = Instant::now();
-    let outcomes = holds(
+    let outcomes = assert_passes(
         r#"
         nodes = 1
         [[step]]
@@ -346,8 +346,8 @@ async fn a_step_with_a_time_waits_for_nobody_and_the_next_waits_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn those_that_do_not_heal_stay_cut_off() {
-    let outcomes = holds(
+async fn nodes_excluded_from_the_heal_stay_isolated() {
+    let outcomes = assert_passes(
         r#"
         nodes = 3
         heals = ["n1", "n2"]
@@ -364,15 +364,16 @@ async fn those_that_do_not_heal_stay_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_real_processes_cannot_do_is_said_before_they_start() {
-    let said = |text: &str| cannot(&plan(text)).map(|cannot| (cannot.line, cannot.problem)).unwrap_or_default();
+async fn unsupported_plan_is_rejected_before_live_nodes_start() {
+    let said = |text: &str| unsupported(&plan(text)).map(|cannot| (cannot.line, cannot.problem)).unwrap_or_default();
     let step = said("nodes = 1\n[[step]]\ndo = { wait = \"1s\" }\n[[step]]\ndo = { step-clock = \"+1h\" }\n");
     assert!(step.0 == 7 && step.1.starts_with("`step-clock` is not supported in live mode"), "{step:?}");
     let slow = said("nodes = 1\n[[step]]\ndo = { slow-disk = \"5s\" }\n");
     assert!(slow.1.contains("SQLite fails a commit"), "{slow:?}");
     let clocks = said("nodes = 1\nclocks.n1 = { offset = \"+1s\" }\n");
     assert!(clocks.1.contains("this machine's clock"), "{clocks:?}");
-    let parts = cannot(&Plan::parse("test.toml", "story = \"A test.\"\nnodes = 1\ngossip.part-cells = 2\n").unwrap());
+    let parts =
+        unsupported(&Plan::parse("test.toml", "story = \"A test.\"\nnodes = 1\ngossip.part-cells = 2\n").unwrap());
     let parts = parts.map(|cannot| cannot.problem).unwrap_or_default();
     assert!(parts.contains("`gossip.part-cells`"), "{parts:?}");
 
@@ -380,7 +381,7 @@ async fn what_real_processes_cannot_do_is_said_before_they_start() {
         ("nodes = 1\ntokens = { key-lifetime = \"6s\" }\n", "tokens.key_lifetime_s"),
         ("nodes = 1\ntokens = { access-ttl = \"1500ms\" }\n", "tokens.access-ttl"),
     ] {
-        let error = Live::start(&plan(text), Ports::Auto, true).await.err().unwrap();
-        assert!(error.is::<Misconfigured>() && error.to_string().contains(key), "{error:#}");
+        let error = LiveRun::start(&plan(text), Ports::Auto, true).await.err().unwrap();
+        assert!(error.is::<NodeConfigError>() && error.to_string().contains(key), "{error:#}");
     }
 }

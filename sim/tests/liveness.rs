@@ -1,8 +1,8 @@
 //! Tests of the checks `receipts`, `readiness` and `availability`: each accepts correct nodes under a fault, and
 //! reports a mutant of the node crate under the same fault.
 
+use symbolon_sim::modes::turmoil_mode::{run, run_with_mutant};
 use symbolon_sim::plan::Plan;
-use symbolon_sim::worlds::turmoil_mode::{run, run_planted};
 
 const HEAD: &str = r#"
 story = "Callers check what nodes report about themselves."
@@ -20,7 +20,7 @@ fn assert_catches(plan: &str, mutant: &str, check: &str) {
     // Builds without the feature `mutants` cannot enable one.
     if cfg!(feature = "mutants") {
         let mutant = mutant.parse().expect("the mutant is in the catalogue");
-        assert_eq!(run_planted(&plan, Some(mutant)).verdict.failure.map(|failure| failure.check), Some(check));
+        assert_eq!(run_with_mutant(&plan, Some(mutant)).verdict.failure.map(|failure| failure.check), Some(check));
     }
 }
 

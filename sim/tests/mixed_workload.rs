@@ -1,8 +1,8 @@
 //! Tests the `perform` step, and the verdicts of the mixed workload's model.
 
-use symbolon_sim::plan::{Plan, draw_mixed};
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{Plan, generate_mixed};
 use symbolon_sim::report::CoverageReport;
-use symbolon_sim::worlds::{core_mode, turmoil_mode};
 
 fn plan(steps: &str) -> Result<Plan, String> {
     let text = format!("story = 's'\nnodes = 2\nstart = 'acquainted'\nstep = [{steps}]");
@@ -12,7 +12,7 @@ fn plan(steps: &str) -> Result<Plan, String> {
 #[test]
 fn a_generated_plan_has_the_same_trace_after_it_was_saved() {
     for seed in 0..4 {
-        let plan = draw_mixed(seed, false);
+        let plan = generate_mixed(seed, false);
         let saved = Plan::parse("saved.toml", &plan.to_toml()).unwrap();
         assert_eq!(core_mode::run(&saved).trace, core_mode::run(&plan).trace, "seed {seed}");
     }

@@ -1,5 +1,4 @@
-//! Tests of the planted bugs: a check notices each of them soon, a replay fails again in the same way, and plans
-//! shrink.
+//! Tests that each mutant is detected quickly, that its failure replays identically, and that its plan shrinks.
 
 // The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
 #[path = "../../core/tests/common/noticed.rs"]
@@ -12,37 +11,37 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use symbolon_engine::World as _;
-use symbolon_engine::fleet::{named, quietly};
-use symbolon_engine::shrink::{Bound, Limit};
-use symbolon_sim::hunt::{Catch, Hunt, hunt};
-use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
-use symbolon_sim::plan::{Plan, What, draw};
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::core_mode::{Planted, run, run_planted};
-use symbolon_sim::worlds::turmoil_mode;
+use symbolon_engine::seed_runner::{quietly, resolve_names};
+use symbolon_engine::shrink::{Limit, ShrinkLimits};
+use symbolon_sim::modes::core_mode::{ActiveMutant, run, run_with_mutant};
+use symbolon_sim::modes::turmoil_mode;
+use symbolon_sim::mutant_search::{Detection, SearchOutcome, find_mutant};
+use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, DetectionMethod};
+use symbolon_sim::plan::{Plan, PlanItem, generate};
+use symbolon_sim::simulation::SimulationMode;
 
 /// The workspace root, for plans and pages.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// The CPU time that may be spent on each bug. Builds without optimisation need a few seconds, others much less.
 const BUDGET: Duration = Duration::from_secs(60);
 /// A limit that is enough to see a plan shrink.
-const SHORT: Bound = Bound { runs: 16, time: Duration::from_secs(120) };
+const SHORT: ShrinkLimits = ShrinkLimits { runs: 16, time: Duration::from_secs(120) };
 
 /// The runs that notice one of the bugs that random seeds find, and all bugs that have a plan of their own.
-fn one_and_the_rare() -> impl Iterator<Item = (&'static CatalogueEntry, Catch)> {
+fn sample_detections() -> impl Iterator<Item = (&'static CatalogueEntry, Detection)> {
     let is_wanted = |member: &&CatalogueEntry| member.name == "order-of-arrival" || is_rare(member);
     CATALOGUE.iter().filter(is_wanted).map(|member| {
-        let catch = hunt(member, None, BUDGET).catch;
+        let catch = find_mutant(member, None, BUDGET).catch;
         (member, catch.unwrap_or_else(|| panic!("{} is not caught", member.name)))
     })
 }
 
 fn is_rare(member: &CatalogueEntry) -> bool {
-    matches!(member.shown, Noticed::ByPlan(_))
+    matches!(member.shown, DetectionMethod::ByPlan(_))
 }
 
 #[test]
-fn every_planted_bug_is_caught() {
+fn every_mutant_is_caught() {
     let next = AtomicUsize::new(0);
     let remaining = || std::iter::from_fn(|| CATALOGUE.get(next.fetch_add(1, Ordering::Relaxed)));
     std::thread::scope(|scope| {
@@ -53,22 +52,26 @@ fn every_planted_bug_is_caught() {
 }
 
 /// Runs the plan that was shrunk from a seed, if the mutant has one.
-fn replay_shrunk(member: &CatalogueEntry) -> Option<Hunt> {
+fn replay_shrunk(member: &CatalogueEntry) -> Option<SearchOutcome> {
     let found = format!("sim/tests/shrunk/{}.toml", member.name);
     let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).unwrap();
-    let catch = symbolon_engine::hunt::noticed(&member.world(), &plan).map(|failure| Catch { found, plan, failure });
-    Some(Hunt { catch, runs: 1, spent: Duration::ZERO })
+    let catch = symbolon_engine::mutant_search::mutant_failure(&member.world(), &plan).map(|failure| Detection {
+        found,
+        plan,
+        failure,
+    });
+    Some(SearchOutcome { catch, runs: 1, spent: Duration::ZERO })
 }
 
 fn assert_caught(members: impl Iterator<Item = &'static CatalogueEntry>) {
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
     for member in members {
-        let hunt = quietly(|| replay_shrunk(member).unwrap_or_else(|| hunt(member, None, BUDGET)));
+        let hunt = quietly(|| replay_shrunk(member).unwrap_or_else(|| find_mutant(member, None, BUDGET)));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
         match hunt.catch {
-            Some(Catch { plan, failure, .. }) => {
-                let named = quietly(|| named(&member.world(), &plan, failure));
+            Some(Detection { plan, failure, .. }) => {
+                let named = quietly(|| resolve_names(&member.world(), &plan, failure));
                 obscure.extend((!is_plain(&named.what)).then(|| format!("{}: {}", member.name, named.what)));
             }
             None => missed.push(member.name),
@@ -91,7 +94,7 @@ fn is_plain(sentence: &str) -> bool {
 }
 
 #[test]
-fn every_bug_has_its_own_name_and_a_description() {
+fn every_mutant_has_a_unique_name_and_a_description() {
     let mut names: Vec<_> = CATALOGUE.iter().map(|member| member.name).collect();
     names.sort_unstable();
     assert!(names.windows(2).all(|pair| pair[0] != pair[1]));
@@ -102,16 +105,16 @@ fn every_bug_has_its_own_name_and_a_description() {
 }
 
 #[test]
-fn a_planted_bug_is_gone_after_the_run() {
-    let plan = draw(0);
-    let honest = run_planted(&plan, None);
-    let _ = run_planted(&plan, Some(Planted::Core(symbolon_core::mutants::Mutant::OrderOfArrival)));
-    assert_eq!(run_planted(&plan, None).trace, honest.trace);
+fn mutant_is_deactivated_after_the_run() {
+    let plan = generate(0);
+    let honest = run_with_mutant(&plan, None);
+    let _ = run_with_mutant(&plan, Some(ActiveMutant::Core(symbolon_core::mutants::Mutant::OrderOfArrival)));
+    assert_eq!(run_with_mutant(&plan, None).trace, honest.trace);
 }
 
 #[test]
 fn a_replay_fails_at_the_same_event() {
-    for (member, catch) in one_and_the_rare() {
+    for (member, catch) in sample_detections() {
         let found = catch.found.to_string();
         let mut replay = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
         let replay = replay.args(["replay", &found, "--bug", member.name]).current_dir(ROOT);
@@ -123,12 +126,12 @@ fn a_replay_fails_at_the_same_event() {
 
 #[test]
 fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
-    for (member, catch) in one_and_the_rare() {
+    for (member, catch) in sample_detections() {
         let shrunk = catch.shrink(member, SHORT).expect("the plan fails");
         let acts = (catch.plan.acts.len(), shrunk.plan.acts.len());
         assert!(is_rare(member) || acts.1 < acts.0 / 2, "{}: {acts:?}", member.name);
         let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("the text is a plan");
-        let failure = run_planted(&written, Some(member.planted)).failure.expect("the shrunk plan still fails");
+        let failure = run_with_mutant(&written, Some(member.planted)).failure.expect("the shrunk plan still fails");
         assert_eq!(failure.check, catch.failure.check, "{}", member.name);
         assert_eq!(run(&written).failure, None, "{}", member.name);
         assert!(shrunk.limit.is_none_or(|limit| limit == Limit::Runs(SHORT.runs)), "{:?}", shrunk.limit);
@@ -137,11 +140,11 @@ fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
 }
 
 #[test]
-fn few_bugs_need_a_plan_and_it_is_the_one_on_disk() {
+fn few_mutants_need_a_directed_plan_and_each_matches_its_file() {
     let rare: Vec<_> = CATALOGUE.iter().filter(|member| is_rare(member)).collect();
     assert!(!rare.is_empty() && rare.len() * 8 <= CATALOGUE.len(), "{} of {}", rare.len(), CATALOGUE.len());
     for member in rare {
-        let Noticed::ByPlan(directed) = member.shown else { continue };
+        let DetectionMethod::ByPlan(directed) = member.shown else { continue };
         let text = std::fs::read_to_string(format!("{ROOT}/{}", directed.file)).expect("the file is there");
         let read = Plan::parse(directed.file, &text).expect("the text is a plan");
         assert_eq!(read, directed.plan(), "{}: this build has an older one", directed.file);
@@ -149,15 +152,17 @@ fn few_bugs_need_a_plan_and_it_is_the_one_on_disk() {
 }
 
 #[test]
-fn a_forgotten_caller_is_noticed_in_the_whole_world() {
+fn unanswered_request_is_detected_in_turmoil_mode() {
     let member =
         CATALOGUE.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
-    let failure = turmoil_mode::run_planted(&World::Whole.with(None).draw(0), Some(member.planted)).verdict.failure;
+    let failure = turmoil_mode::run_with_mutant(&SimulationMode::Whole.with(None).draw(0), Some(member.planted))
+        .verdict
+        .failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
 
 #[test]
-fn accepted_lies_are_noticed_in_the_whole_world() {
+fn accepted_forgeries_are_detected_in_turmoil_mode() {
     let told = [
         ("marks-unverified", "hostile-member", "lies"),
         ("stamps-unjudged", "hostile-member", "lies"),
@@ -169,8 +174,8 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
         let text = std::fs::read_to_string(format!("{ROOT}/scenarios/{scenario}.toml")).expect("the file is there");
         let mut plan = Plan::parse(scenario, &text).expect("the text is a plan");
         // An expectation without a deadline may notice the bug before the invariant does.
-        plan.acts.retain(|act| !matches!(&act.what, What::Expect(expect) if expect.within.is_none()));
-        let failure = turmoil_mode::run_planted(&plan, Some(member.planted)).verdict.failure;
+        plan.acts.retain(|act| !matches!(&act.what, PlanItem::Expect(expect) if expect.within.is_none()));
+        let failure = turmoil_mode::run_with_mutant(&plan, Some(member.planted)).verdict.failure;
         assert_eq!(failure.map(|failure| failure.check), Some(check), "{bug}");
     }
 }
@@ -179,5 +184,5 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
 fn mutants_in_real_sockets_are_caught() {
     use symbolon_core::mutants::Mutant::SilentAddressBlocksHost;
 
-    noticed::notices(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
+    noticed::assert_catches(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
 }

@@ -17,7 +17,7 @@ elif sys.argv[1:3] == ["issue", "create"]:
 "#;
 
 /// Runs a night of seeds with this `fuzz` command, and returns what it printed.
-fn night(dir: &Path, fuzz: &[&str]) -> String {
+fn run_nightly(dir: &Path, fuzz: &[&str]) -> String {
     let mut command = Command::new("python3");
     command.args([NIGHTLY, "--budget", "20s", "--"]).args(fuzz);
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap_or_default());
@@ -46,16 +46,16 @@ fn a_failure_opens_one_issue() {
     std::fs::set_permissions(dir.path().join("gh"), PermissionsExt::from_mode(0o755)).expect("the file is ours");
     let sim = env!("CARGO_BIN_EXE_symbolon-sim");
     let fuzz = [sim, "fuzz", "--jobs", "1", "--failures", "1", "--shrink-runs", "5", "--bug", "lose-writes"];
-    let told = night(dir.path(), &fuzz);
+    let told = run_nightly(dir.path(), &fuzz);
     assert!(told.starts_with("new    Seeds: "), "{told}");
     let issue = std::fs::read_to_string(dir.path().join("issues/0")).expect("an issue was opened");
     for part in ["symbolon-sim replay ", "--bug lose-writes", "story = "] {
         assert!(issue.contains(part), "{part}: {issue}");
     }
-    let again = night(dir.path(), &fuzz);
+    let again = run_nightly(dir.path(), &fuzz);
     assert!(again.starts_with("known  Seeds: "), "{again}");
     assert_eq!(std::fs::read_dir(dir.path().join("issues")).expect("it is there").count(), 1);
-    let bugs = night(dir.path(), &["sh", "-c", NOT_REPRODUCED]);
+    let bugs = run_nightly(dir.path(), &["sh", "-c", NOT_REPRODUCED]);
     assert!(bugs.starts_with("new    Seeds: simulator bug: "), "{bugs}");
     assert_eq!(std::fs::read_dir(dir.path().join("issues")).expect("it is there").count(), 2);
 }

@@ -7,11 +7,11 @@ use std::process::Command;
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// A run with long texts and many messages, and one that failed.
 const RUNS: [&str; 2] = ["7", "scenarios/tour/gone-too-early.toml"];
-/// A desk and a phone.
+/// Desktop and phone viewport widths, in pixels.
 const WIDTHS: [u32; 2] = [1400, 390];
 
 /// A script that runs at the end of the page's own script, and leaves its verdict in the page's title.
-const LOOK: &str = r#"
+const LAYOUT_CHECK: &str = r#"
 const wrong = new Set(), seen = new Set();
 for (let y = 0; y < layout.height; y += $("run").clientHeight) {
   $("run").scrollTop = y;
@@ -55,7 +55,7 @@ fn texts_are_shown_in_full_and_beside_the_lanes() {
         replay.expect("the command runs");
         let page = std::fs::read_to_string(&file).expect("the page was written");
         let end = page.rfind("</script>").expect("the page has a script");
-        std::fs::write(&file, format!("{}{LOOK}{}", &page[..end], &page[end..])).expect("there is room");
+        std::fs::write(&file, format!("{}{LAYOUT_CHECK}{}", &page[..end], &page[end..])).expect("there is room");
         for width in WIDTHS {
             let Some(title) = title_in_browser(&file, width) else {
                 println!("skipped: there is no Chromium here, so nobody looks at the page");

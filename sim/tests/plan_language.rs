@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use symbolon_sim::plan::verb::Auth;
-use symbolon_sim::plan::{Activity, On, Plan, Presence, Span, Verb, What};
+use symbolon_sim::plan::action::Auth;
+use symbolon_sim::plan::{NodeSelector, Plan, PlanItem, Presence, Span, StepAction, TokenActivity};
 
 /// Reads a plan with these acts, which begin in line 3.
 fn plan(acts: &str) -> Result<Plan, String> {
@@ -11,13 +11,13 @@ fn plan(acts: &str) -> Result<Plan, String> {
 }
 
 #[track_caller]
-fn refused(acts: &str, with: &str) {
+fn assert_rejected(acts: &str, with: &str) {
     let error = plan(acts).expect_err("the plan must be refused");
     assert!(error.contains(with), "{error:?} does not say {with:?}");
 }
 
 #[test]
-fn acts_happen_in_the_order_of_the_file() {
+fn steps_and_expectations_keep_file_order() {
     let plan = plan(
         r#"[[step]]
 scene = "One"
@@ -40,23 +40,23 @@ converged = true
     let [first, second, third, fourth] = plan.acts.as_slice() else { panic!("four acts: {:?}", plan.acts) };
     assert_eq!([first.line, second.line, third.line, fourth.line], [3, 7, 11, 15]);
     assert_eq!(first.scene.as_deref(), Some("One"));
-    let What::Step(step) = &first.what else { panic!("a step first") };
-    let Verb::CreateClient(create) = &step.verb else { panic!("a client first") };
+    let PlanItem::Step(step) = &first.what else { panic!("a step first") };
+    let StepAction::CreateClient(create) = &step.verb else { panic!("a client first") };
     assert_eq!((create.client.as_str(), create.auth, create.scope.as_str()), ("shop", Auth::ClientSecretPost, "a b"));
-    let What::Expect(expect) = &second.what else { panic!("an expectation second") };
+    let PlanItem::Expect(expect) = &second.what else { panic!("an expectation second") };
     assert_eq!(expect.within, Some(Span(Duration::from_millis(250))));
-    assert_eq!(expect.on, On::Many(vec!["n2".into(), "n3".into()]));
+    assert_eq!(expect.on, NodeSelector::Many(vec!["n2".into(), "n3".into()]));
     assert_eq!(expect.client.as_ref().map(|client| client.is), Some(Presence::Visible));
-    let What::Step(step) = &third.what else { panic!("a step third") };
+    let PlanItem::Step(step) = &third.what else { panic!("a step third") };
     assert_eq!(step.at, Some(Span(Duration::from_secs(120))));
-    let What::Expect(expect) = &fourth.what else { panic!("an expectation fourth") };
+    let PlanItem::Expect(expect) = &fourth.what else { panic!("an expectation fourth") };
     assert_eq!(expect.on.resolve(&plan.nodes), Ok(vec![0, 1, 2]));
-    assert_eq!(expect.token.as_ref().map(|token| token.is), Some(Activity::Inactive));
+    assert_eq!(expect.token.as_ref().map(|token| token.is), Some(TokenActivity::Inactive));
     assert_eq!(expect.title(), "token t is inactive, nodes have converged");
 }
 
-/// The verbs that the test's other steps do not use, each with all its fields.
-const VERBS: &[&str] = &[
+/// The actions that the test's other steps do not use, each with all its fields.
+const ACTIONS: &[&str] = &[
     "logout = \"s\"",
     "set-wrapping-key = \"k\"",
     "seed-all = true",
@@ -140,23 +140,27 @@ const VERBS: &[&str] = &[
 ];
 
 #[test]
-fn every_verb_of_the_language_is_read_and_written_back() {
+fn every_action_round_trips_through_toml() {
     let made = "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { token = \"t\", client = \"c\" }\n\
                 [[step]]\ndo = { login = \"alice\", password = \"p\", as = \"s\" }\n";
-    let text: String = VERBS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
+    let text: String = ACTIONS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
     let head = "story = \"s\"\nnodes = 4\nnewcomers = [\"n4\"]\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
     let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n[[step]]\non = \"n3\"\ndo = { leave = true }\n";
     let errand = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
     let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();
-    assert_eq!(plan.acts.len() + 1, Verb::KEYS.len(), "each verb once, except `perform`, which excludes `operation`");
+    assert_eq!(
+        plan.acts.len() + 1,
+        StepAction::KEYS.len(),
+        "each verb once, except `perform`, which excludes `operation`"
+    );
     let written = plan.to_toml();
-    for verb in VERBS {
+    for verb in ACTIONS {
         assert!(written.contains(&format!("do = {{ {verb} }}\n")), "{verb:?} is not in {written}");
     }
     let mut again = Plan::parse("again.toml", &written).unwrap();
     for (act, before) in again.acts.iter_mut().zip(&plan.acts) {
         act.line = before.line;
-        let What::Step(step) = &act.what else { panic!("steps only") };
+        let PlanItem::Step(step) = &act.what else { panic!("steps only") };
         assert!(!step.verb.title().is_empty());
     }
     assert_eq!(again, plan);
@@ -202,13 +206,15 @@ fn an_alias_parses_to_the_same_plan_and_is_written_with_the_current_key() {
 }
 
 #[test]
-fn many_clients_have_numbers_behind_their_name() {
+fn create_clients_appends_numbers_to_the_prefix() {
     let text = "[[step]]\ndo = { create-clients = \"c\", count = 2, scope = \"a\" }\n";
     let known = plan(&format!("{text}[[step]]\ndo = {{ delete-client = \"c-2\" }}\n")).unwrap();
-    let Some(Verb::CreateClients(create)) = known.steps().next().map(|step| &step.verb) else { panic!("clients") };
+    let Some(StepAction::CreateClients(create)) = known.steps().next().map(|step| &step.verb) else {
+        panic!("clients")
+    };
     let each: Vec<_> = create.each().map(|one| (one.client, one.scope)).collect();
     assert_eq!(each, [("c-1".to_owned(), "a".to_owned()), ("c-2".to_owned(), "a".to_owned())]);
-    refused(&format!("{text}[[step]]\ndo = {{ delete-client = \"c-3\" }}\n"), "creates the client `c-3`");
+    assert_rejected(&format!("{text}[[step]]\ndo = {{ delete-client = \"c-3\" }}\n"), "creates the client `c-3`");
 }
 
 #[test]
@@ -217,11 +223,11 @@ fn a_step_can_demand_that_its_request_is_refused() {
     let plan = plan(asks).unwrap();
     assert!(plan.steps().all(|step| step.refused));
     assert!(plan.to_toml().contains("refused = true\n"), "{}", plan.to_toml());
-    refused(
+    assert_rejected(
         "[[step]]\nrefused = true\ndo = { kill = true }\n",
         "p.toml:3: `refused` is only valid for requests to a node",
     );
-    refused(&asks.replace("do =", "at = \"1s\"\ndo ="), "not together with `at`");
+    assert_rejected(&asks.replace("do =", "at = \"1s\"\ndo ="), "not together with `at`");
 }
 
 #[test]
@@ -232,89 +238,95 @@ fn impossible_plans_are_refused() {
         "{newer}"
     );
     let step = |at: &str| format!("[[step]]\nat = \"{at}\"\ndo = {{ kill = true }}\n");
-    refused(
+    assert_rejected(
         &(step("2s") + &step("1s")),
         "p.toml:6: steps must be in time order: this step is at 1s, but an earlier step is at 2s",
     );
-    refused("[[step]]\ndo = { cut = \"n9\" }\n", "p.toml:3: unknown node `n9`");
-    refused("[[step]]\ndo = { partition = [] }\n", "p.toml:3: `partition` requires non-empty groups");
-    refused("[[step]]\ndo = { restore-backup = \"b\" }\n", "no earlier step creates the backup `b`");
-    refused("[[step]]\ndo = { step-clock = \"1h\" }\n", "`1h` is not a valid clock offset");
-    refused("[weather]\ntwice = 1001\n", "`twice` is a rate in thousandths");
-    refused("[weather]\nlatency = { min = \"2s\", max = \"1s\" }\n", "min 2s is greater than max 1s");
-    refused(
+    assert_rejected("[[step]]\ndo = { cut = \"n9\" }\n", "p.toml:3: unknown node `n9`");
+    assert_rejected("[[step]]\ndo = { partition = [] }\n", "p.toml:3: `partition` requires non-empty groups");
+    assert_rejected("[[step]]\ndo = { restore-backup = \"b\" }\n", "no earlier step creates the backup `b`");
+    assert_rejected("[[step]]\ndo = { step-clock = \"1h\" }\n", "`1h` is not a valid clock offset");
+    assert_rejected("[weather]\ntwice = 1001\n", "`twice` is a rate in thousandths");
+    assert_rejected("[weather]\nlatency = { min = \"2s\", max = \"1s\" }\n", "min 2s is greater than max 1s");
+    assert_rejected(
         "[[step]]\ndo = { equivocate = \"x\", to = [\"n1\"] }\n",
         "p.toml:3: `to` must name between 2 and 16 peers",
     );
-    refused("[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n", "p.toml:3: a clone must run on a single node");
-    refused("heals = [\"n7\"]\n", "unknown node `n7`");
+    assert_rejected(
+        "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n",
+        "p.toml:3: a clone must run on a single node",
+    );
+    assert_rejected("heals = [\"n7\"]\n", "unknown node `n7`");
 }
 
 #[test]
 fn an_unknown_key_is_named_with_its_line() {
-    refused("wether = 1\n", "p.toml:3: unknown field `wether`");
-    refused("[[step]]\nnode = \"n1\"\ndo = { kill = true }\n", "p.toml:4: unknown field `node`");
-    refused("[[step]]\ndo = { create-client = \"c\",\n kind = 1 }\n", "unknown field `kind`");
-    refused("[[expect]]\nready = true\nwhere = 1\n", "p.toml:5: unknown field `where`");
-    refused("[gossip]\nfanuot = 2\n", "p.toml:4: unknown field `fanuot`");
+    assert_rejected("wether = 1\n", "p.toml:3: unknown field `wether`");
+    assert_rejected("[[step]]\nnode = \"n1\"\ndo = { kill = true }\n", "p.toml:4: unknown field `node`");
+    assert_rejected("[[step]]\ndo = { create-client = \"c\",\n kind = 1 }\n", "unknown field `kind`");
+    assert_rejected("[[expect]]\nready = true\nwhere = 1\n", "p.toml:5: unknown field `where`");
+    assert_rejected("[gossip]\nfanuot = 2\n", "p.toml:4: unknown field `fanuot`");
     // The message lists the keys that are allowed where the mistake is: `step` and `expect` at the top of a plan, but
     // not in its tables.
-    refused("[[steps]]\ndo = { kill = true }\n", "p.toml:3: unknown field `steps`");
-    refused("[[steps]]\ndo = { kill = true }\n", "`clocks`, `step`, `expect`");
+    assert_rejected("[[steps]]\ndo = { kill = true }\n", "p.toml:3: unknown field `steps`");
+    assert_rejected("[[steps]]\ndo = { kill = true }\n", "`clocks`, `step`, `expect`");
     let inner = Plan::parse("p.toml", "story = \"s\"\nnodes = 3\n[gossip]\nfanuot = 2\n").unwrap_err().to_string();
     assert!(inner.contains("`fanout`") && !inner.contains("`expect`"), "{inner}");
 }
 
 #[test]
-fn a_step_has_one_verb_that_exists() {
-    refused("[[step]]\non = \"n1\"\n", "p.toml:3: a step requires `do`");
-    refused("[[step]]\ndo = \"kill\"\n", "p.toml:4: `do` must be a table");
-    refused("[[step]]\ndo = { explode = true }\n", "p.toml:4: unknown action `explode`");
-    refused("[[step]]\ndo = { kill = true, wait = \"1s\" }\n", "exactly one action");
-    refused("[[step]]\ndo = { kill = false }\n", "p.toml:4: this action only accepts `true`");
-    refused("[step]\ndo = { kill = true }\n", "write [[step]]");
+fn step_requires_exactly_one_known_action() {
+    assert_rejected("[[step]]\non = \"n1\"\n", "p.toml:3: a step requires `do`");
+    assert_rejected("[[step]]\ndo = \"kill\"\n", "p.toml:4: `do` must be a table");
+    assert_rejected("[[step]]\ndo = { explode = true }\n", "p.toml:4: unknown action `explode`");
+    assert_rejected("[[step]]\ndo = { kill = true, wait = \"1s\" }\n", "exactly one action");
+    assert_rejected("[[step]]\ndo = { kill = false }\n", "p.toml:4: this action only accepts `true`");
+    assert_rejected("[step]\ndo = { kill = true }\n", "write [[step]]");
 }
 
 #[test]
 fn a_misspelled_name_gets_a_suggestion() {
-    refused(
+    assert_rejected(
         "[[step]]\ndo = { partiton = [], for = \"1s\" }\n",
         "p.toml:4: unknown action `partiton`; did you mean `partition`?",
     );
-    refused("[[step]]\ndo = { crash = true }\n", "did you mean `kill`?");
-    refused("[[step]]\ndo = { Create_Client = \"c\" }\n", "did you mean `create-client`?");
-    refused("[[step]]\ndo = {}\n", "`do` is empty");
-    refused("[weather]\nlost_requests = 1\n", "did you mean `lost-requests`?");
-    refused("[[expect]]\nscope = { id = \"s\", is = \"visable\" }\n", "did you mean `visible`?");
+    assert_rejected("[[step]]\ndo = { crash = true }\n", "did you mean `kill`?");
+    assert_rejected("[[step]]\ndo = { Create_Client = \"c\" }\n", "did you mean `create-client`?");
+    assert_rejected("[[step]]\ndo = {}\n", "`do` is empty");
+    assert_rejected("[weather]\nlost_requests = 1\n", "did you mean `lost-requests`?");
+    assert_rejected("[[expect]]\nscope = { id = \"s\", is = \"visable\" }\n", "did you mean `visible`?");
     assert!(!plan("[[step]]\ndo = { zzz = true }\n").unwrap_err().contains("did you mean"));
 }
 
 #[test]
 fn a_value_of_the_wrong_type_is_reported_with_its_key_and_the_expected_form() {
-    refused(
+    assert_rejected(
         "[[step]]\nat = 5\ndo = { kill = true }\n",
         "p.toml:4: `at` must be a duration in quotes, such as \"2s\"",
     );
-    refused("[[step]]\ndo = { cut = [\"n2\", \"n3\"] }\n", "p.toml:4: `cut` must be the name of one node");
-    refused("[[step]]\ndo = { partition = [\"n1\", \"n2\"] }\n", "`partition` must be a list of groups");
-    refused("[weather]\nlost-requests = 0.1\n", "p.toml:4: `lost-requests` must be an integer from 0 to 1000");
-    refused("[weather]\nlatency = \"5ms\"\n", "`latency` must be a range of durations");
-    refused("[[expect]]\nready = \"true\"\n", "`ready` must be true or false");
-    refused("seed = -1\n", "p.toml:3: `seed` must be a non-negative integer");
+    assert_rejected("[[step]]\ndo = { cut = [\"n2\", \"n3\"] }\n", "p.toml:4: `cut` must be the name of one node");
+    assert_rejected("[[step]]\ndo = { partition = [\"n1\", \"n2\"] }\n", "`partition` must be a list of groups");
+    assert_rejected(
+        "[weather]\nlost-requests = 0.1\n",
+        "p.toml:4: `lost-requests` must be an integer from 0 to 1000",
+    );
+    assert_rejected("[weather]\nlatency = \"5ms\"\n", "`latency` must be a range of durations");
+    assert_rejected("[[expect]]\nready = \"true\"\n", "`ready` must be true or false");
+    assert_rejected("seed = -1\n", "p.toml:3: `seed` must be a non-negative integer");
 }
 
 #[test]
 fn a_mistake_outside_the_acts_is_reported_at_its_line() {
-    refused("heals = [\"n7\"]\n", "p.toml:3: unknown node `n7`");
-    refused("[clocks.n1]\nppm = 1\n[clocks.n7]\nppm = 1\n", "p.toml:5: unknown node `n7`");
-    refused("[faults]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
-    refused("[weather]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
+    assert_rejected("heals = [\"n7\"]\n", "p.toml:3: unknown node `n7`");
+    assert_rejected("[clocks.n1]\nppm = 1\n[clocks.n7]\nppm = 1\n", "p.toml:5: unknown node `n7`");
+    assert_rejected("[faults]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
+    assert_rejected("[weather]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
 }
 
 #[test]
 fn characters_from_word_processors_are_named() {
-    refused("until = \u{201c}1s\u{201d}\n", "U+201C, a typographic quote");
-    refused("until\u{a0}= \"1s\"\n", "U+00A0, a non-ASCII space");
+    assert_rejected("until = \u{201c}1s\u{201d}\n", "U+201C, a typographic quote");
+    assert_rejected("until\u{a0}= \"1s\"\n", "U+00A0, a non-ASCII space");
     for (acts, line, character) in [
         ("\u{feff}[[step]]\n", 3, "U+FEFF"),
         ("until = \"1s\u{a0}\"\n", 3, "U+00A0"),
@@ -322,24 +334,27 @@ fn characters_from_word_processors_are_named() {
         ("[[step]]\non = [\"n1\u{2060}\"]\ndo = { kill = true }\n", 4, "U+2060"),
         ("[[step]]\ndo = { create-client = \"shop\u{200b}\" }\n", 4, "U+200B"),
     ] {
-        refused(acts, &format!("p.toml:{line}: "));
-        refused(acts, character);
+        assert_rejected(acts, &format!("p.toml:{line}: "));
+        assert_rejected(acts, character);
     }
     assert!(plan("[[step]]\nscene = \"\u{201c}Act\u{a0}1\u{201d}\"\ndo = { kill = true }\n").is_ok());
 }
 
 #[test]
 fn a_node_cannot_cut_the_link_to_itself() {
-    refused("[[step]]\non = \"n2\"\ndo = { cut = \"n2\" }\n", "p.toml:3: `cut` names the link from n2 to itself");
-    refused("[[step]]\non = [\"n2\"]\ndo = { clog = \"n2\" }\n", "`clog` names the link from n2 to itself");
+    assert_rejected(
+        "[[step]]\non = \"n2\"\ndo = { cut = \"n2\" }\n",
+        "p.toml:3: `cut` names the link from n2 to itself",
+    );
+    assert_rejected("[[step]]\non = [\"n2\"]\ndo = { clog = \"n2\" }\n", "`clog` names the link from n2 to itself");
     assert!(plan("[[step]]\ndo = { cut = \"n2\" }\n").is_ok(), "the links from all other nodes are cut");
 }
 
 #[test]
 fn times_and_numbers_are_bounded() {
-    refused("[[step]]\nat = \"soon\"\ndo = { kill = true }\n", "p.toml:4: `soon` is not a time span");
-    refused("[[step]]\ndo = { wait = \"401d\" }\n", "is not a time span");
-    refused("[[step]]\ndo = { wait = \"99999999999999999999s\" }\n", "is not a time span");
+    assert_rejected("[[step]]\nat = \"soon\"\ndo = { kill = true }\n", "p.toml:4: `soon` is not a time span");
+    assert_rejected("[[step]]\ndo = { wait = \"401d\" }\n", "is not a time span");
+    assert_rejected("[[step]]\ndo = { wait = \"99999999999999999999s\" }\n", "is not a time span");
     let many = Plan::parse("p.toml", "story = \"s\"\nnodes = 101\n").unwrap_err();
     assert_eq!((many.line, many.problem.contains("1 to 100")), (2, true));
     assert!(Plan::parse("p.toml", "story = \"s\"\nnodes = 0\n").is_err());
@@ -349,27 +364,27 @@ fn times_and_numbers_are_bounded() {
 }
 
 #[test]
-fn names_of_unknown_things_are_refused() {
-    refused("[[step]]\non = \"n4\"\ndo = { kill = true }\n", "p.toml:3: unknown node `n4`");
-    refused("[[step]]\non = []\ndo = { kill = true }\n", "must name at least one node");
-    refused("[[step]]\ndo = { delete-client = \"shop\" }\n", "no earlier step creates the client `shop`");
-    refused("[[expect]]\ntoken = { id = \"t\", is = \"active\" }\n", "no earlier step creates the token `t`");
-    refused("[[step]]\ndo = { logout = \"s\" }\n", "no earlier step creates the session `s`");
-    refused("[[expect]]\nwithin = \"1s\"\n", "the expectation is empty");
-    refused("[[expect]]\nconverged = false\n", "`converged` must be true");
-    refused(
+fn references_to_unknown_objects_are_rejected() {
+    assert_rejected("[[step]]\non = \"n4\"\ndo = { kill = true }\n", "p.toml:3: unknown node `n4`");
+    assert_rejected("[[step]]\non = []\ndo = { kill = true }\n", "must name at least one node");
+    assert_rejected("[[step]]\ndo = { delete-client = \"shop\" }\n", "no earlier step creates the client `shop`");
+    assert_rejected("[[expect]]\ntoken = { id = \"t\", is = \"active\" }\n", "no earlier step creates the token `t`");
+    assert_rejected("[[step]]\ndo = { logout = \"s\" }\n", "no earlier step creates the session `s`");
+    assert_rejected("[[expect]]\nwithin = \"1s\"\n", "the expectation is empty");
+    assert_rejected("[[expect]]\nconverged = false\n", "`converged` must be true");
+    assert_rejected(
         "[[step]]\ndo = { create-clients = \"c\", count = 0 }\n",
         "p.toml:3: `count` must be between 1 and 1000, not 0",
     );
-    refused(
+    assert_rejected(
         "[[step]]\ndo = { create-clients = \"c\", count = 1001 }\n",
         "`count` must be between 1 and 1000, not 1001",
     );
     let overlap =
         "[[step]]\ndo = { create-client = \"c-2\" }\n[[step]]\ndo = { create-clients = \"c\", count = 2 }\n";
-    refused(overlap, "p.toml:5: an earlier step already creates the client `c-2`");
+    assert_rejected(overlap, "p.toml:5: an earlier step already creates the client `c-2`");
     let twice = "[[step]]\ndo = { create-client = \"c\" }\n".repeat(2);
-    refused(&twice, "p.toml:5: an earlier step already creates the client `c`");
+    assert_rejected(&twice, "p.toml:5: an earlier step already creates the client `c`");
 }
 
 #[test]
@@ -389,7 +404,7 @@ fn every_scenario_can_be_read() {
 }
 
 #[test]
-fn spans_are_written_as_they_are_read() {
+fn durations_round_trip() {
     for text in ["1ms", "250ms", "35s", "2m", "23h", "30d"] {
         assert_eq!(Span::parse(text).unwrap().to_string(), text);
     }
@@ -398,10 +413,10 @@ fn spans_are_written_as_they_are_read() {
 }
 
 #[test]
-fn every_verb_is_documented() {
+fn every_action_is_documented() {
     let text = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/internals/scenario-format.md"))
         .unwrap();
-    for key in Verb::KEYS {
+    for key in StepAction::KEYS {
         assert!(text.contains(&format!("`{key}` = ")), "docs/internals/scenario-format.md says nothing of `{key}`");
     }
 }

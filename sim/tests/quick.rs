@@ -1,13 +1,13 @@
-//! Tests of core mode: seeds pass all checks, runs repeat themselves, planted bugs are found, and plans shrink.
+//! Tests core mode: seeds pass all checks, runs are deterministic, mutants are detected, and plans shrink.
 
 use std::cell::Cell;
 use std::process::Command;
 use std::time::Duration;
 
-use symbolon_engine::shrink::{Bound, Limit, shrink, shrink_with};
-use symbolon_sim::plan::{Plan, What, draw};
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::core_mode::{Planted, run, run_planted};
+use symbolon_engine::shrink::{Limit, ShrinkLimits, shrink, shrink_with};
+use symbolon_sim::modes::core_mode::{ActiveMutant, run, run_with_mutant};
+use symbolon_sim::plan::{Plan, PlanItem, generate};
+use symbolon_sim::simulation::SimulationMode;
 
 /// Few enough seeds for a developer who waits. `symbolon-sim fuzz` runs more.
 const SEEDS: u64 = 25;
@@ -15,14 +15,14 @@ const SEEDS: u64 = 25;
 #[test]
 fn the_first_seeds_pass_all_checks() {
     for seed in 0..SEEDS {
-        let verdict = run(&draw(seed));
+        let verdict = run(&generate(seed));
         assert_eq!(verdict.failure, None, "symbolon-sim replay {seed}");
     }
 }
 
 #[test]
-fn plans_are_as_large_as_promised() {
-    let plans: Vec<Plan> = (0..200).map(draw).collect();
+fn generated_plans_have_the_expected_size() {
+    let plans: Vec<Plan> = (0..200).map(generate).collect();
     let calls = |plan: &Plan| plan.steps().filter(|step| !step.verb.is_fault()).count();
     assert!(plans.iter().all(|plan| calls(plan) >= 60));
     let faults: usize = plans.iter().map(|plan| plan.acts.len() - calls(plan)).sum();
@@ -32,7 +32,7 @@ fn plans_are_as_large_as_promised() {
 #[test]
 fn the_same_seed_gives_the_same_trace() {
     for seed in 0..5 {
-        let plan = draw(seed);
+        let plan = generate(seed);
         assert_eq!(run(&plan).trace, run(&plan).trace, "seed {seed}");
     }
 }
@@ -44,38 +44,38 @@ fn another_process_gives_the_same_trace() {
         let output = String::from_utf8(output.expect("the command runs").stdout).expect("the output is text");
         output.lines().find(|line| line.starts_with("trace ")).expect("the output contains the trace").to_owned()
     };
-    let here: String = run(&draw(3)).trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let here: String = run(&generate(3)).trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(tell(), tell());
     assert_eq!(tell(), format!("trace {here}"));
 }
 
 #[test]
-fn planted_bugs_are_found() {
-    for planted in [Planted::SendBeforeDurable, Planted::LoseWrites, Planted::RewindEntropy] {
-        let found = (0..400).find_map(|seed| run_planted(&draw(seed), Some(planted)).failure);
+fn mutants_are_detected_in_core_mode() {
+    for planted in [ActiveMutant::SendBeforeDurable, ActiveMutant::LoseWrites, ActiveMutant::RewindEntropy] {
+        let found = (0..400).find_map(|seed| run_with_mutant(&generate(seed), Some(planted)).failure);
         let found = found.unwrap_or_else(|| panic!("nothing found {planted:?}"));
         assert_ne!(found.check, "panic", "{planted:?}: {}", found.what);
     }
 }
 
 #[test]
-fn a_plan_survives_being_written() {
+fn plan_round_trips_through_toml() {
     for seed in 0..50 {
-        let plan = draw(seed);
+        let plan = generate(seed);
         let text = plan.to_toml();
         let mut read = Plan::parse("plan.toml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
         read.acts.iter_mut().for_each(|act| act.line = 0);
         assert_eq!(read, plan);
-        assert!(read.acts.iter().all(|act| matches!(act.what, What::Step(_))));
+        assert!(read.acts.iter().all(|act| matches!(act.what, PlanItem::Step(_))));
     }
 }
 
 #[test]
-fn a_plan_that_holds_is_not_shrunk() {
-    assert!(shrink(&World::Quick.with(None), &draw(3), Bound::QUICK).is_none());
+fn passing_plan_is_not_shrunk() {
+    assert!(shrink(&SimulationMode::Quick.with(None), &generate(3), ShrinkLimits::QUICK).is_none());
 }
 
-/// A step fails because its node is down. In a plan that passes over such steps nothing would fail.
+/// A step fails because its node is down. A lenient plan would skip it and pass.
 const DOWN: &str = r#"
 story = "A step fails."
 nodes = 3
@@ -94,7 +94,7 @@ do = { define-scope = "read" }
 #[test]
 fn a_plan_that_fails_at_a_step_is_shrunk_to_one_that_does() {
     let plan = Plan::parse("down.toml", DOWN).expect("it is a plan");
-    let shrunk = shrink(&World::Quick.with(None), &plan, Bound::QUICK).expect("it fails");
+    let shrunk = shrink(&SimulationMode::Quick.with(None), &plan, ShrinkLimits::QUICK).expect("it fails");
     assert_eq!(shrunk.plan.acts.len(), 2, "{}", shrunk.plan.to_toml());
     let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("it is a plan");
     assert_eq!(run(&written).failure.map(|failure| failure.check), Some("step"));
@@ -102,16 +102,16 @@ fn a_plan_that_fails_at_a_step_is_shrunk_to_one_that_does() {
 
 #[test]
 fn shrinking_stops_at_its_limit_and_reports_it() {
-    let plan = draw(1);
-    let judge = |plan: &Plan| run_planted(plan, Some(Planted::LoseWrites)).failure;
+    let plan = generate(1);
+    let judge = |plan: &Plan| run_with_mutant(plan, Some(ActiveMutant::LoseWrites)).failure;
     let bounded = |bound| shrink_with(&plan, bound, judge).expect("a disk that loses writes is noticed");
-    let runs = bounded(Bound { runs: 5, ..Bound::QUICK });
+    let runs = bounded(ShrinkLimits { runs: 5, ..ShrinkLimits::QUICK });
     assert_eq!((runs.runs, runs.limit), (5, Some(Limit::Runs(5))));
-    let time = bounded(Bound { time: Duration::ZERO, ..Bound::QUICK });
+    let time = bounded(ShrinkLimits { time: Duration::ZERO, ..ShrinkLimits::QUICK });
     assert_eq!((time.runs, time.limit), (1, Some(Limit::Time(Duration::ZERO))));
     assert_eq!(time.plan.acts, plan.acts, "nothing was tried");
     let tried = Cell::new(0);
-    let whole = shrink_with(&plan, Bound::QUICK, |plan| {
+    let whole = shrink_with(&plan, ShrinkLimits::QUICK, |plan| {
         tried.set(tried.get() + 1);
         judge(plan).filter(|_| !plan.acts.is_empty())
     });

@@ -1,5 +1,4 @@
-//! Recordings of real nodes, played back: which nodes were away, which held a different state, when all agreed again,
-//! and what is wrong with a file.
+//! Tests playback of recordings from real nodes: outages, divergence, convergence and invalid files.
 
 use crate::common;
 use std::fs::{self, OpenOptions};
@@ -9,29 +8,32 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::common::HEARTBEAT;
-use symbolon_sim::plan::verb::Auth;
-use symbolon_sim::plan::{Gossip, Span};
-use symbolon_sim::worlds::live::{Cluster, Layout};
+use symbolon_sim::modes::live::{Cluster, Layout};
+use symbolon_sim::plan::action::Auth;
+use symbolon_sim::plan::{GossipSettings, Span};
 
 /// Exit code, standard output and standard error of `symbolon-sim recording`.
 fn play(arguments: &[&Path]) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
     let output = command.arg("recording").args(arguments).output().expect("the command runs");
-    let [told, said] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("text"));
-    (output.status.code(), told, said)
+    let [report, said] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("text"));
+    (output.status.code(), report, said)
 }
 
 /// A line of the story or the timeline that has all these words.
 #[track_caller]
-fn line<'a>(told: &'a str, words: &[&str]) -> &'a str {
+fn line<'a>(report: &'a str, words: &[&str]) -> &'a str {
     let has_all = |line: &&str| words.iter().all(|word| line.contains(word));
-    told.lines().find(has_all).unwrap_or_else(|| panic!("no line with {words:?}:\n{told}"))
+    report.lines().find(has_all).unwrap_or_else(|| panic!("no line with {words:?}:\n{report}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
-    let gossip =
-        Gossip { interval: Some(Span(HEARTBEAT / 10)), heartbeat: Some(Span(HEARTBEAT)), ..Gossip::default() };
+async fn playback_of_three_nodes_reports_outage_and_convergence() {
+    let gossip = GossipSettings {
+        interval: Some(Span(HEARTBEAT / 10)),
+        heartbeat: Some(Span(HEARTBEAT)),
+        ..GossipSettings::default()
+    };
     let mut cluster = Cluster::lay_out(&Layout { gossip, ..Layout::of(3) }).await.expect("files");
     let files: Vec<PathBuf> = ["n1", "n2", "n3"].map(|node| cluster.dir().join(format!("{node}.record"))).into();
     for node in ["n1", "n2", "n3"] {
@@ -57,9 +59,9 @@ async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
 
     let page = cluster.dir().join("page.html");
     let arguments: Vec<&Path> = files.iter().map(PathBuf::as_path).chain([Path::new("--html"), &page]).collect();
-    let (code, told, said) = play(&arguments);
-    assert_eq!((code, said.as_str()), (Some(0), ""), "{told}");
-    let (timeline, short) = told.split_once("Summary").expect("a story");
+    let (code, report, said) = play(&arguments);
+    assert_eq!((code, said.as_str()), (Some(0), ""), "{report}");
+    let (timeline, short) = report.split_once("Summary").expect("a story");
     let (_, killed) = short.split_once("n3: recording ends unexpectedly").expect("it was killed");
     let (_, started) = killed.split_once("n3: up").expect("it was started again");
     assert!(started.contains("n3: down"), "it was stopped: {short}");
@@ -75,7 +77,7 @@ async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
 
     let page = fs::read_to_string(page).expect("it was drawn");
     assert!(page.contains("diverged; converged at"));
-    for text in files.iter().map(|file| fs::read_to_string(file).expect("text")).chain([told, page]) {
+    for text in files.iter().map(|file| fs::read_to_string(file).expect("text")).chain([report, page]) {
         let cookies = admins.iter().filter_map(|admin| admin.value());
         for secret in cookies.chain([&*client.id, &*token, "alice"]) {
             assert!(!text.contains(secret), "{secret} was recorded");
@@ -84,7 +86,7 @@ async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
 }
 
 /// A recording of a node that is named after the last digit of its id.
-fn recorded(dir: &Path, node: u8, lines: &[(u64, &str)]) -> PathBuf {
+fn write_recording(dir: &Path, node: u8, lines: &[(u64, &str)]) -> PathBuf {
     let path = dir.join(format!("n{node}"));
     let head =
         format!(r#""recording":{{"version":1,"node":"{node:032}","name":"n{node}","digest":"a","goes_on":false}}"#);
@@ -102,42 +104,46 @@ fn lines_are_in_order_although_clocks_differ() {
     let changed = r#""fact":{"changed":{"request":"set_scope"}}"#;
     let merged = format!(r#""fact":{{"merged":{{"from":"{:032}","cells":1,"full":false}}}}"#, 1);
     let clocks = format!(r#""clocks":{{"{:032}":-{HOUR}}}"#, 1);
-    let first = recorded(
+    let first = write_recording(
         dir.path(),
         1,
         &[(NOON, r#""digest":"a""#), (NOON + 5000, r#""digest":"b""#), (NOON + 5000, changed)],
     );
-    let second = recorded(
+    let second = write_recording(
         dir.path(),
         2,
         &[(NOON + HOUR + 7, &clocks), (NOON + HOUR + 8000, r#""digest":"b""#), (NOON + HOUR + 8000, &merged)],
     );
-    let (code, told, _) = play(&[&first, &second]);
+    let (code, report, _) = play(&[&first, &second]);
     assert_eq!(code, Some(0));
-    line(&told, &["clock of n2: +3600000 to +3600000 ms relative to n1"]);
-    line(&told, &["n2", "clock is 60 min ahead"]);
+    line(&report, &["clock of n2: +3600000 to +3600000 ms relative to n1"]);
+    line(&report, &["n2", "clock is 60 min ahead"]);
     let places =
-        ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 cell from n1"].map(|text| told.find(text));
-    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{told}");
-    line(&told, &["12:00:05.000  n1 | n2  diverged; converged at 12:00:08.000, after 3.0 s"]);
-    let (_, told, _) = play(&[&first, &second, Path::new("--last"), Path::new("2s")]);
-    assert!(!told.contains("set scope") && !told.contains("not recorded") && told.contains("merge 1"), "{told}");
+        ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 cell from n1"].map(|text| report.find(text));
+    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{report}");
+    line(&report, &["12:00:05.000  n1 | n2  diverged; converged at 12:00:08.000, after 3.0 s"]);
+    let (_, report, _) = play(&[&first, &second, Path::new("--last"), Path::new("2s")]);
+    assert!(
+        !report.contains("set scope") && !report.contains("not recorded") && report.contains("merge 1"),
+        "{report}"
+    );
 }
 
 #[test]
-fn a_file_that_cannot_be_played_says_why() {
+fn invalid_recording_is_rejected_with_a_reason() {
     let dir = tempfile::tempdir().expect("a directory");
-    let path = recorded(dir.path(), 1, &[(5, r#""digest":"b""#), (6, r#""fact":{"sneezed":{}}"#)]);
+    let path = write_recording(dir.path(), 1, &[(5, r#""digest":"b""#), (6, r#""fact":{"sneezed":{}}"#)]);
     let text = fs::read_to_string(&path).expect("text");
     fs::write(&path, format!("{text}{{\"at_ms\":7,\"dig")).expect("there is room");
-    let (code, told, said) = play(&[&path]);
-    assert_eq!(code, Some(0), "what can be read is told: {told}");
+    let (code, report, said) = play(&[&path]);
+    assert_eq!(code, Some(0), "what can be read is told: {report}");
     assert!(
         said.contains(":3: skipped a line that is not valid")
             && said.contains(":4: skipped a line that is truncated")
     );
     let far = format!(r#""clocks":{{"{:032}":{}}}"#, 1, i64::MIN);
-    let [first, second] = [1, 2].map(|node| recorded(dir.path(), node, &[(0, &far), (u64::MAX, &far), (7, &far)]));
+    let [first, second] =
+        [1, 2].map(|node| write_recording(dir.path(), node, &[(0, &far), (u64::MAX, &far), (7, &far)]));
     assert_eq!(play(&[&first, &second]).0, Some(0), "nonsense is told as it stands");
     for (text, why) in [
         (text.replace("\"version\":1", "\"version\":9"), "format 9; this version reads format 1"),

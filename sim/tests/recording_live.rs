@@ -7,10 +7,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 use symbolon_sim::history::recorded::{Incident, Recording, Window};
-use symbolon_sim::history::{History, Kind};
-use symbolon_sim::plan::{Plan, Verb};
-use symbolon_sim::worlds::live::{Cluster, Layout};
-use symbolon_sim::worlds::{core_mode, turmoil_mode};
+use symbolon_sim::history::{History, HistoryEvent};
+use symbolon_sim::modes::live::{Cluster, Layout};
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{Plan, StepAction};
 use tokio::time::sleep;
 
 use crate::common;
@@ -33,14 +33,16 @@ pub fn outages(history: &History) -> Vec<Outage> {
     for entry in &history.entries {
         let Some(node) = entry.node else { continue };
         match entry.kind {
-            Kind::Up { .. } | Kind::Resumed => found.extend(since[node].take().map(|from_ms| Outage {
-                node,
-                is_pause: entry.kind == Kind::Resumed,
-                from_ms,
-                length_ms: entry.at_ms - from_ms,
-            })),
-            Kind::Paused | Kind::Down => since[node] = Some(entry.at_ms),
-            Kind::Noted { .. } if entry.states[node].is_none() => since[node] = Some(entry.at_ms),
+            HistoryEvent::Up { .. } | HistoryEvent::Resumed => {
+                found.extend(since[node].take().map(|from_ms| Outage {
+                    node,
+                    is_pause: entry.kind == HistoryEvent::Resumed,
+                    from_ms,
+                    length_ms: entry.at_ms - from_ms,
+                }))
+            }
+            HistoryEvent::Paused | HistoryEvent::Down => since[node] = Some(entry.at_ms),
+            HistoryEvent::Noted { .. } if entry.states[node].is_none() => since[node] = Some(entry.at_ms),
             _ => {}
         }
     }
@@ -102,15 +104,15 @@ async fn a_crash_and_a_pause_of_real_nodes_become_the_same_outages_in_a_scenario
         };
         assert!(recorded.iter().any(is_same), "{done:?} is not in {recorded:?}, which starts at {since_ms}");
     }
-    let is_invented = |kind: &Kind| matches!(kind, Kind::Cut { .. } | Kind::Clock { .. });
+    let is_invented = |kind: &HistoryEvent| matches!(kind, HistoryEvent::Cut { .. } | HistoryEvent::Clock { .. });
     assert!(!history.entries.iter().any(|entry| is_invented(&entry.kind)), "{:#?}", history.entries);
-    let is_named = |kind: &Kind| matches!(kind, Kind::Changed { what, .. } if what == "set scope");
+    let is_named = |kind: &HistoryEvent| matches!(kind, HistoryEvent::Changed { what, .. } if what == "set scope");
     assert!(history.entries.iter().any(|entry| is_named(&entry.kind)));
 
     let text = incident.scenario(Window::default(), None).text;
     let plan = Plan::parse("incident.toml", &text).expect("the scenario is valid");
-    assert!(plan.steps().any(|step| matches!(step.verb, Verb::Kill(_)) && step.on.label() == "n3"), "{text}");
-    let verdict = core_mode::tell(&plan);
+    assert!(plan.steps().any(|step| matches!(step.verb, StepAction::Kill(_)) && step.on.label() == "n3"), "{text}");
+    let verdict = core_mode::run_with_history(&plan);
     assert!(verdict.failure.is_none(), "{text}");
     // Turmoil cannot run on a thread of this test's runtime.
     let copy = text.clone();

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
-use symbolon_sim::history::Kind;
+use symbolon_sim::history::HistoryEvent;
 use symbolon_sim::history::recorded::{Incident, Recording, Scenario, Window};
-use symbolon_sim::plan::{KeyedRng, Plan, Step, Verb};
-use symbolon_sim::worlds::{core_mode, turmoil_mode};
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{KeyedRng, Plan, Step, StepAction};
 
 use crate::recording_live::outages;
 
@@ -225,7 +225,7 @@ fn clock_steps_are_attributed_to_the_right_node_and_delays_are_not_offsets() {
             let (plan, scenario) = converted(Cluster { faults, is_old, end_s: 160, ..QUIET });
             assert_eq!(plan.acts.len(), 2, "{}", scenario.text);
             for (step, (at_ms, by_ms)) in plan.steps().zip([(40_000, by_ms), (100_000, 0)]) {
-                let Verb::StepClock(clock) = &step.verb else { panic!("{}", scenario.text) };
+                let StepAction::StepClock(clock) = &step.verb else { panic!("{}", scenario.text) };
                 let late_ms = step.at.expect("a time").ms().abs_diff(START_MS + at_ms);
                 let is_right =
                     step.on.label() == plan.nodes[node] && (clock.by.0 - by_ms).abs() < 200 && late_ms < 200;
@@ -255,8 +255,13 @@ fn random_outages_are_the_same_in_the_recording_and_in_the_run() {
         let files = Cluster { faults: &faults, is_old: seed % 2 == 1, ..QUIET }.write(dir.path());
         let recordings = Recording::read_all(&files).expect("the files are recordings");
         let history = Incident::of(&recordings).history(Window::default());
-        assert!(!history.entries.iter().any(|entry| matches!(entry.kind, Kind::Cut { .. } | Kind::Clock { .. })));
-        let verdict = core_mode::tell(&convert(&files, Window::default()).0);
+        assert!(
+            !history
+                .entries
+                .iter()
+                .any(|entry| matches!(entry.kind, HistoryEvent::Cut { .. } | HistoryEvent::Clock { .. }))
+        );
+        let verdict = core_mode::run_with_history(&convert(&files, Window::default()).0);
         assert!(verdict.failure.is_none(), "seed {seed}");
         let (recorded, simulated) = (outages(&history), outages(&verdict.history.expect("the run has a history")));
         assert_eq!((recorded.len(), simulated.len()), (2, 2), "{faults:?}");
@@ -287,7 +292,8 @@ fn every_convertible_change_succeeds_on_its_node_in_both_modes() {
     assert_eq!(scenario.text.matches("\n# 2026-03-01 12:00:").count(), count);
     assert!(scenario.notes.iter().any(|note| note.contains("edit_group (2)")), "{:?}", scenario.notes);
     assert!(scenario.notes.iter().any(|note| note.contains("unknown (1)")), "{:?}", scenario.notes);
-    let deletion = plan.steps().find(|step| matches!(step.verb, Verb::DeleteClient(_))).expect("it is converted");
+    let deletion =
+        plan.steps().find(|step| matches!(step.verb, StepAction::DeleteClient(_))).expect("it is converted");
     let creation = plan.steps().find(|step| step.verb.title().contains("app-1")).expect("it is converted");
     assert_eq!(deletion.at.zip(creation.at).map(|(late, early)| late.ms() - early.ms()), Some(3000));
     assert_eq!([creation.on.label(), deletion.on.label()], ["n2", "n2"]);

@@ -6,11 +6,11 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 /// A temporary directory for runs of the command. Each plan is written to a file first.
-struct Room(tempfile::TempDir);
+struct Workspace(tempfile::TempDir);
 
-impl Room {
-    fn new() -> Room {
-        Room(tempfile::tempdir().expect("there is room for files"))
+impl Workspace {
+    fn new() -> Workspace {
+        Workspace(tempfile::tempdir().expect("there is room for files"))
     }
 
     fn plan(&self, acts: &str) -> PathBuf {
@@ -36,15 +36,15 @@ fn out(output: &Output) -> String {
 
 /// Asserts a usage error: one line that names the mistake, and exit code 2.
 #[track_caller]
-fn misasked(output: &Output, with: &str) {
+fn assert_usage_error(output: &Output, with: &str) {
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.contains(with), "{said:?} does not say {with:?}");
     assert!(output.stdout.is_empty(), "{}", out(output));
 }
 
-const QUICK: [&str; 2] = ["--world", "quick"];
-const HOLDS: &str = r#"[[step]]
+const CORE_MODE: [&str; 2] = ["--world", "quick"];
+const PASSING_PLAN: &str = r#"[[step]]
 at = "1s"
 on = "n1"
 do = { create-client = "shop" }
@@ -54,8 +54,8 @@ client = { id = "shop", is = "visible" }
 "#;
 
 #[test]
-fn a_plan_that_holds_ends_with_0() {
-    let output = Room::new().run(HOLDS, &QUICK);
+fn passing_plan_exits_with_0() {
+    let output = Workspace::new().run(PASSING_PLAN, &CORE_MODE);
     let said = out(&output);
     assert_eq!(output.status.code(), Some(0), "{said}");
     for line in
@@ -66,12 +66,12 @@ fn a_plan_that_holds_ends_with_0() {
 }
 
 #[test]
-fn a_plan_that_does_not_hold_ends_with_1_and_its_line() {
-    let broken =
-        HOLDS.replace("visible", "gone").replace("within = \"5s\"\n", "") + "[[step]]\ndo = { wait = \"1s\" }\n";
-    let room = Room::new();
+fn failing_plan_exits_with_1_and_reports_the_line() {
+    let broken = PASSING_PLAN.replace("visible", "gone").replace("within = \"5s\"\n", "")
+        + "[[step]]\ndo = { wait = \"1s\" }\n";
+    let room = Workspace::new();
     let late = broken.replace("[[expect]]", "[[step]]\ndo = { wait = \"3s\" }\n[[expect]]");
-    let output = room.run(&late, &QUICK);
+    let output = room.run(&late, &CORE_MODE);
     let said = out(&output);
     assert_eq!(output.status.code(), Some(1), "{said}");
     assert!(said.contains("p.toml:9: client shop is gone: n1: still present"), "{said}");
@@ -83,8 +83,8 @@ fn a_plan_that_does_not_hold_ends_with_1_and_its_line() {
 }
 
 #[test]
-fn a_run_as_json_says_what_the_screen_says() {
-    let output = Room::new().run(HOLDS, &["--world", "quick", "--json"]);
+fn json_report_matches_text_output() {
+    let output = Workspace::new().run(PASSING_PLAN, &["--world", "quick", "--json"]);
     let record: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&record["world"], &record["pass"]), (&"quick".into(), &true.into()));
     let acts = record["acts"].as_array().unwrap();
@@ -95,9 +95,9 @@ fn a_run_as_json_says_what_the_screen_says() {
 
 #[test]
 fn the_same_plan_gives_the_same_run() {
-    let room = Room::new();
+    let room = Workspace::new();
     let trace = || {
-        let output = room.run(HOLDS, &["--world", "quick", "--json"]);
+        let output = room.run(PASSING_PLAN, &["--world", "quick", "--json"]);
         serde_json::from_slice::<Value>(&output.stdout).unwrap()["simulated"]["trace"].clone()
     };
     let first = trace();
@@ -106,36 +106,45 @@ fn the_same_plan_gives_the_same_run() {
 }
 
 #[test]
-fn a_wrong_question_is_named_with_its_line_and_ends_with_2() {
-    let room = Room::new();
-    misasked(&run("nowhere.toml", &QUICK), "nowhere.toml: No such file");
-    misasked(&run(".", &QUICK), ".: Is a directory");
-    misasked(&room.run("wether = 1\n", &QUICK), "p.toml:3: unknown field `wether`");
-    misasked(&room.run("version = 2\n", &QUICK), "p.toml:3: unsupported scenario format version 2");
-    misasked(&room.run("[[step]]\ndo = { explode = true }\n", &QUICK), "p.toml:4: unknown action `explode`");
-    misasked(&room.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &QUICK), "p.toml:3: unknown node `n9`");
-    misasked(&room.run("[[step]]\ndo = { revoke = \"t\" }\n", &QUICK), "no earlier step creates the token `t`");
-    misasked(&room.run("story = ", &QUICK), "p.toml:3: ");
-    misasked(&room.run(HOLDS, &["--world", "slow"]), "invalid value 'slow'");
-    misasked(&room.run(HOLDS, &["--world", "quick", "--interactive"]), "--world live");
-    misasked(&room.run(HOLDS, &["--wordl", "quick"]), "unexpected argument '--wordl'");
+fn invalid_input_reports_its_line_and_exits_with_2() {
+    let room = Workspace::new();
+    assert_usage_error(&run("nowhere.toml", &CORE_MODE), "nowhere.toml: No such file");
+    assert_usage_error(&run(".", &CORE_MODE), ".: Is a directory");
+    assert_usage_error(&room.run("wether = 1\n", &CORE_MODE), "p.toml:3: unknown field `wether`");
+    assert_usage_error(&room.run("version = 2\n", &CORE_MODE), "p.toml:3: unsupported scenario format version 2");
+    assert_usage_error(
+        &room.run("[[step]]\ndo = { explode = true }\n", &CORE_MODE),
+        "p.toml:4: unknown action `explode`",
+    );
+    assert_usage_error(
+        &room.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &CORE_MODE),
+        "p.toml:3: unknown node `n9`",
+    );
+    assert_usage_error(
+        &room.run("[[step]]\ndo = { revoke = \"t\" }\n", &CORE_MODE),
+        "no earlier step creates the token `t`",
+    );
+    assert_usage_error(&room.run("story = ", &CORE_MODE), "p.toml:3: ");
+    assert_usage_error(&room.run(PASSING_PLAN, &["--world", "slow"]), "invalid value 'slow'");
+    assert_usage_error(&room.run(PASSING_PLAN, &["--world", "quick", "--interactive"]), "--world live");
+    assert_usage_error(&room.run(PASSING_PLAN, &["--wordl", "quick"]), "unexpected argument '--wordl'");
     std::fs::write(room.0.path().join("b.toml"), b"# a\n# \xe4\n").unwrap();
-    misasked(
-        &run(&room.0.path().join("b.toml").display().to_string(), &QUICK),
+    assert_usage_error(
+        &run(&room.0.path().join("b.toml").display().to_string(), &CORE_MODE),
         "b.toml:2: the file is not valid UTF-8",
     );
 }
 
 #[test]
-fn a_world_says_what_it_cannot_do_before_it_runs() {
-    let room = Room::new();
+fn unsupported_plan_is_rejected_before_running() {
+    let room = Workspace::new();
     let traffic =
         "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { traffic = \"1s\", clients = [\"c\"] }\n";
-    misasked(&room.run(traffic, &QUICK), "p.toml:5: `traffic` is not supported in core mode");
+    assert_usage_error(&room.run(traffic, &CORE_MODE), "p.toml:5: `traffic` is not supported in core mode");
     let live = ["--world", "live", "--ports", "auto"];
     let steps = "[[step]]\ndo = { step-clock = \"+1h\" }\n";
-    misasked(&room.run(steps, &live), "p.toml:3: `step-clock` is not supported in live mode");
-    misasked(
+    assert_usage_error(&room.run(steps, &live), "p.toml:3: `step-clock` is not supported in live mode");
+    assert_usage_error(
         &room.run("clocks.n1.offset = \"+1h\"\n", &live),
         "p.toml:1: `clocks`: real processes use this machine's clock",
     );
@@ -143,19 +152,19 @@ fn a_world_says_what_it_cannot_do_before_it_runs() {
 
 #[test]
 fn a_step_must_be_refused_if_the_plan_says_so() {
-    let room = Room::new();
+    let room = Workspace::new();
     let down = "[[step]]\non = \"n1\"\ndo = { kill = true }\n";
     let asks = "[[step]]\non = \"n1\"\nrefused = true\ndo = { define-scope = \"x\" }\n";
-    assert_eq!(room.run(&format!("{down}{asks}"), &QUICK).status.code(), Some(0));
-    let up = room.run(&format!("[[step]]\ndo = {{ wait = \"1s\" }}\n{asks}"), &QUICK);
+    assert_eq!(room.run(&format!("{down}{asks}"), &CORE_MODE).status.code(), Some(0));
+    let up = room.run(&format!("[[step]]\ndo = {{ wait = \"1s\" }}\n{asks}"), &CORE_MODE);
     assert_eq!(up.status.code(), Some(1));
     assert!(out(&up).contains("p.toml:5: define scope x: the step succeeded"), "{}", out(&up));
     let plain = asks.replace("refused = true\n", "");
-    assert_eq!(room.run(&format!("{down}{plain}"), &QUICK).status.code(), Some(1));
+    assert_eq!(room.run(&format!("{down}{plain}"), &CORE_MODE).status.code(), Some(1));
 }
 
 #[test]
-fn nothing_is_told_after_a_failure_on_real_processes() {
+fn live_run_reports_no_steps_after_a_failure() {
     let late = r#"[[step]]
 on = "n1"
 do = { kill = true }
@@ -166,7 +175,7 @@ do = { define-scope = "read" }
 [[step]]
 do = { wait = "100ms" }
 "#;
-    let output = Room::new().run(late, &["--world", "live", "--ports", "auto"]);
+    let output = Workspace::new().run(late, &["--world", "live", "--ports", "auto"]);
     let said = out(&output);
     assert_eq!(output.status.code(), Some(1), "{said}");
     let (_, after) = said.split_once('✗').unwrap_or_else(|| panic!("a node that is down defines no scope: {said}"));
@@ -176,7 +185,7 @@ do = { wait = "100ms" }
 
 #[test]
 fn a_node_can_be_expected_not_to_be_ready() {
-    let room = Room::new();
+    let room = Workspace::new();
     let jump = r#"[[expect]]
 within = "10s"
 ready = true
@@ -188,8 +197,8 @@ within = "2s"
 on = "n1"
 ready = false
 "#;
-    assert_eq!(room.run(jump, &QUICK).status.code(), Some(0));
-    assert_eq!(room.run(&jump.replace("+1h", "+1s"), &QUICK).status.code(), Some(1));
+    assert_eq!(room.run(jump, &CORE_MODE).status.code(), Some(0));
+    assert_eq!(room.run(&jump.replace("+1h", "+1s"), &CORE_MODE).status.code(), Some(1));
 }
 
 const WRONG_PASSWORD: &str = "on = \"n1\"\ndo = { login = \"alice\", password = \"wrong\" }\n";
@@ -198,7 +207,7 @@ const WRONG_PASSWORD: &str = "on = \"n1\"\ndo = { login = \"alice\", password = 
 fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
     let acts = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
     for acts in [acts, format!("[[step]]\n{WRONG_PASSWORD}")] {
-        let text = out(&Room::new().run(&acts, &["--world", "quick"]));
+        let text = out(&Workspace::new().run(&acts, &["--world", "quick"]));
         let lines: Vec<&str> = text.lines().filter(|line| line.contains("  sign in alice")).collect();
         assert!(matches!(lines[..], [only] if only.contains('✗')), "{text}");
     }
@@ -206,6 +215,6 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
 
 #[test]
 fn the_refusal_of_a_timed_step_is_shown() {
-    let text = out(&Room::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
+    let text = out(&Workspace::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
     assert!(text.contains("rejected (the run did not wait for this step): incorrect username or password"), "{text}");
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Half of all requests are lost, so the seed decides whether the client arrives in time.
-const LUCK: &str = r#"story = "A client is expected soon, on a lossy network."
+const LOSSY_PLAN: &str = r#"story = "A client is expected soon, on a lossy network."
 nodes = 2
 [weather]
 latency = { min = "1ms", max = "20ms" }
@@ -55,7 +55,7 @@ fn text(value: &Value) -> &str {
 
 #[test]
 fn every_command_reproduces_a_failing_seed_of_a_scenario() {
-    let (dir, file) = (directory("Bob's plan.txt", LUCK), "\"Bob's plan.txt\"");
+    let (dir, file) = (directory("Bob's plan.txt", LOSSY_PLAN), "\"Bob's plan.txt\"");
     let fuzz = format!("symbolon-sim fuzz {file} --seeds 1..9 --jobs 1 --json --keep kept --shrink-runs 5");
     let failed = failures(&shell(&dir, &fuzz, 1));
     assert!((1..8).contains(&failed.len()), "some seeds must pass and some must fail: {failed:?}");
@@ -76,7 +76,7 @@ fn every_command_reproduces_a_failing_seed_of_a_scenario() {
 
 #[test]
 fn run_prints_the_cause_first_and_a_command_with_its_mode_seed_and_bug() {
-    let dir = directory("p.toml", &LUCK.replace("150ms", "0ms").replace("= 500", "= 0"));
+    let dir = directory("p.toml", &LOSSY_PLAN.replace("150ms", "0ms").replace("= 500", "= 0"));
     let run = shell(&dir, "symbolon-sim run p.toml --world whole --seed 7 --bug pin-strangers", 1);
     let lines: Vec<&str> = run.trim().lines().map(str::trim).collect();
     assert_eq!(lines[0], "FAILED: 1 of 2 expectations not met, 1 not reached");
@@ -127,8 +127,10 @@ fn a_few_skipped_steps_are_listed_and_many_are_counted() {
 
 #[test]
 fn encodings_and_line_endings_do_not_change_the_result() {
-    let plan =
-        LUCK.replace("150ms", "0ms").replace("\"A client", "\"\"\"\nÄ client\n").replace("network.\"", "\"\"\"");
+    let plan = LOSSY_PLAN
+        .replace("150ms", "0ms")
+        .replace("\"A client", "\"\"\"\nÄ client\n")
+        .replace("network.\"", "\"\"\"");
     let dir = directory("p.toml", &plan);
     let expected = shell(&dir, "symbolon-sim replay p.toml", 1);
     let windows = format!("\u{feff}{}", plan.replace('\n', "\r\n"));

@@ -1,5 +1,4 @@
-//! Tests that every scenario of the project passes in core mode and in the whole one, and that its timeline is
-//! the one that was reviewed.
+//! Tests that every scenario passes in core and turmoil modes, and that its timeline matches the snapshot.
 
 use std::path::{Path, PathBuf};
 
@@ -7,8 +6,8 @@ use symbolon_engine::RunMode;
 use symbolon_engine::history::History;
 use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_sim::checks::Failure;
-use symbolon_sim::plan::{Link, Plan, Verb, What};
-use symbolon_sim::worlds::{core_mode, turmoil_mode};
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
 
 /// The legend that explains a timeline to its reader.
 const LEGEND: &str = "Nodes with the same letter have the same state. A dot means that the node is down.";
@@ -28,9 +27,9 @@ fn stem(file: &Path) -> String {
     file.file_stem().expect("a file has a name").to_string_lossy().into_owned()
 }
 
-/// All scenarios, except those that need another world.
+/// All scenarios, except those that require another mode.
 fn scenarios() -> Vec<(String, Plan)> {
-    read().filter(|(_, plan)| core_mode::cannot(plan).is_none()).collect()
+    read().filter(|(_, plan)| core_mode::unsupported(plan).is_none()).collect()
 }
 
 fn read() -> impl Iterator<Item = (String, Plan)> {
@@ -50,7 +49,7 @@ fn failures(scenarios: &[(String, Plan)], run: impl Fn(&Plan) -> Option<Failure>
 }
 
 #[test]
-fn every_scenario_holds_in_the_quick_world() {
+fn every_scenario_passes_in_core_mode() {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 20, "{} scenarios", scenarios.len());
     let failures = failures(&scenarios, |plan| core_mode::run(plan).failure);
@@ -58,10 +57,10 @@ fn every_scenario_holds_in_the_quick_world() {
 }
 
 #[test]
-fn every_scenario_holds_in_the_whole_world() {
+fn every_scenario_passes_in_turmoil_mode() {
     let mut scenarios = scenarios();
     let left_out: Vec<_> =
-        scenarios.iter().filter_map(|(name, plan)| Some((name, turmoil_mode::cannot(plan)?))).collect();
+        scenarios.iter().filter_map(|(name, plan)| Some((name, turmoil_mode::unsupported(plan)?))).collect();
     assert!(left_out.is_empty(), "{left_out:?}");
     // The snapshot test runs the others.
     scenarios.retain(|(_, plan)| !has_turmoil_snapshot(plan));
@@ -75,15 +74,15 @@ fn every_scenario_holds_in_the_whole_world() {
 
 /// Scenarios of the replica link run in turmoil mode only, because core mode has no port for links.
 #[test]
-fn every_scenario_of_the_replica_link_holds() {
-    let scenarios: Vec<_> = read().filter(|(_, plan)| plan.link != Link::None).collect();
-    assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::cannot(plan).is_some()));
+fn every_replica_link_scenario_passes() {
+    let scenarios: Vec<_> = read().filter(|(_, plan)| plan.link != LinkSetting::None).collect();
+    assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::unsupported(plan).is_some()));
     let failures = failures(&scenarios, |plan| turmoil_mode::run(plan).verdict.failure);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
-fn every_reviewed_timeline_is_of_a_scenario() {
+fn every_timeline_snapshot_has_a_scenario() {
     let reviewed: Vec<_> = files("snapshots", "snap").iter().map(|file| stem(file)).collect();
     let expected: Vec<_> = scenarios().into_iter().map(|(name, _)| name).collect();
     assert_eq!(reviewed, expected);
@@ -100,19 +99,26 @@ fn assert_timeline(dir: &str, name: &str, plan: &Plan, history: &History) {
 }
 
 #[test]
-fn every_timeline_is_the_one_that_was_reviewed() {
+fn every_timeline_matches_its_snapshot() {
     for (name, plan) in scenarios() {
-        assert_timeline("snapshots", &name, &plan, &core_mode::tell(&plan).history.expect("it was asked for"));
+        assert_timeline(
+            "snapshots",
+            &name,
+            &plan,
+            &core_mode::run_with_history(&plan).history.expect("it was asked for"),
+        );
     }
 }
 
 /// Whether a scenario disrupts the network between nodes, or expects them to converge.
 fn has_turmoil_snapshot(plan: &Plan) -> bool {
     let qualifies = plan.acts.iter().any(|act| match &act.what {
-        What::Step(step) => matches!(step.verb, Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_)),
-        What::Expect(expect) => expect.converged.is_some(),
+        PlanItem::Step(step) => {
+            matches!(step.verb, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_))
+        }
+        PlanItem::Expect(expect) => expect.converged.is_some(),
     });
-    qualifies && plan.link == Link::None && turmoil_mode::cannot(plan).is_none()
+    qualifies && plan.link == LinkSetting::None && turmoil_mode::unsupported(plan).is_none()
 }
 
 #[test]
@@ -138,13 +144,13 @@ fn every_scenario_passes_with_other_seeds() {
 
 /// Regression plans must pass. Each is the smallest plan that showed a bug which is fixed now.
 #[test]
-fn what_was_mended_stays_mended() {
+fn regression_plans_pass() {
     let plans = files("scenarios/regressions", "toml");
     assert!(!plans.is_empty());
     for file in plans {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let (world, failure) = match core_mode::cannot(&plan) {
+        let (world, failure) = match core_mode::unsupported(&plan) {
             None => ("core", core_mode::run(&plan).failure),
             Some(_) => ("turmoil", turmoil_mode::run(&plan).verdict.failure),
         };
@@ -157,7 +163,7 @@ const OPEN: [(&str, &str); 0] = [];
 
 /// Plans of open bugs must still fail. A plan that passes was fixed, and belongs with the regressions.
 #[test]
-fn what_is_open_is_known() {
+fn plans_of_open_bugs_still_fail() {
     let plans = files("scenarios/open", "toml");
     assert_eq!(plans.iter().map(|file| stem(file)).collect::<Vec<_>>(), OPEN.map(|(name, _)| name));
     for (file, (name, check)) in plans.iter().zip(OPEN) {

@@ -6,8 +6,8 @@ use std::process::Command;
 use serde_json::Value;
 use symbolon_engine::search::{Branch, Explorer};
 use symbolon_engine::{KeyedRng, RunMode, World as _};
-use symbolon_sim::plan::{Plan, What};
-use symbolon_sim::simulation::World;
+use symbolon_sim::plan::{Plan, PlanItem};
+use symbolon_sim::simulation::SimulationMode;
 
 const SCENARIO: &str = r#"
 story = "A client reaches the other node."
@@ -59,7 +59,7 @@ fn a_failure_replays_from_its_file_in_a_fresh_process() {
 
 #[test]
 fn candidates_and_their_branches_are_valid_in_their_mode() {
-    for world in [World::Quick, World::Whole].map(|world| world.with(None)) {
+    for world in [SimulationMode::Quick, SimulationMode::Whole].map(|world| world.with(None)) {
         for turn in 0..13 {
             let rng = KeyedRng::of(turn, 0);
             let plan = world.candidate(turn, rng);
@@ -74,7 +74,7 @@ fn candidates_and_their_branches_are_valid_in_their_mode() {
 
 #[test]
 fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
-    let world = World::Quick.with(None);
+    let world = SimulationMode::Quick.with(None);
     let plan = world.candidate(0, KeyedRng::of(1, 0));
     let exploration = world.explore(&plan);
     assert_eq!(exploration.verdict.trace, world.run(&plan, RunMode::Plain).trace);
@@ -95,7 +95,8 @@ fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
 
 #[test]
 fn branches_of_a_scenario_keep_its_steps_and_drop_its_expectations() {
-    let (world, scenario) = (World::Quick.with(None), Plan::parse("plan.toml", SCENARIO).expect("a valid scenario"));
+    let (world, scenario) =
+        (SimulationMode::Quick.with(None), Plan::parse("plan.toml", SCENARIO).expect("a valid scenario"));
     let mut explorer = Explorer::around(&world, 0, scenario.clone());
     let mut with_faults = 0;
     for _ in 0..8 {
@@ -105,7 +106,7 @@ fn branches_of_a_scenario_keep_its_steps_and_drop_its_expectations() {
         assert!(scenario.steps().all(|step| plan.steps().any(|kept| kept == step)));
         if plan.steps().any(|step| step.verb.is_fault()) {
             with_faults += 1;
-            assert!(plan.acts.iter().all(|act| matches!(act.what, What::Step(_))));
+            assert!(plan.acts.iter().all(|act| matches!(act.what, PlanItem::Step(_))));
         }
     }
     assert!(with_faults > 0);

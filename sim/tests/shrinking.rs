@@ -1,9 +1,9 @@
 //! Tests that a shrunk scenario still fails for its original reason, and not because its expectation has become
 //! impossible to meet.
 
-use symbolon_engine::shrink::{Bound, shrink};
+use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_sim::plan::Plan;
-use symbolon_sim::simulation::World;
+use symbolon_sim::simulation::SimulationMode;
 
 /// The beginning of each plan: all nodes know the client `shop` and its token `t`.
 const SETUP: &str = r#"story = "s"
@@ -29,7 +29,7 @@ const ISOLATE_N3: &str = r#"partition = [["n1", "n2"], ["n3"]]"#;
 fn remaining(steps: &[&str], last: &str) -> Vec<&'static str> {
     let steps: String = steps.iter().map(|step| format!("[[step]]\non = \"n1\"\ndo = {{ {step} }}\n")).collect();
     let plan = Plan::parse("p.toml", &format!("{SETUP}{steps}{last}")).expect("the plan is valid");
-    let shrunk = shrink(&World::Quick.with(None), &plan, Bound::QUICK).expect("the plan fails");
+    let shrunk = shrink(&SimulationMode::Quick.with(None), &plan, ShrinkLimits::QUICK).expect("the plan fails");
     assert!(!shrunk.plan.forgiving, "a lenient plan could skip the steps that it keeps");
     let actions = shrunk.plan.steps().map(|step| step.verb.key());
     actions.filter(|action| !["create-client", "token"].contains(action)).collect()

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use symbolon_engine::report::story::story;
-use symbolon_engine::shrink::{Bound, shrink};
-use symbolon_sim::plan::{On, Plan, What};
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::core_mode;
+use symbolon_engine::shrink::{ShrinkLimits, shrink};
+use symbolon_sim::modes::core_mode;
+use symbolon_sim::plan::{NodeSelector, Plan, PlanItem};
+use symbolon_sim::simulation::SimulationMode;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const GONE_TOO_EARLY: &str = "scenarios/tour/gone-too-early.toml";
@@ -31,8 +31,8 @@ fn every_scenario_of_the_tour_is_tested_here() {
 }
 
 #[test]
-fn a_client_cannot_be_gone_where_nobody_heard_of_its_deletion() {
-    let told = core_mode::tell(&read(GONE_TOO_EARLY));
+fn expecting_an_unreplicated_deletion_fails() {
+    let told = core_mode::run_with_history(&read(GONE_TOO_EARLY));
     let failure = told.failure.expect("the scenario fails on purpose");
     assert_eq!(failure.check, "expectation");
     assert!(failure.what.contains("client shop is gone: n3: still present"), "{}", failure.what);
@@ -47,15 +47,15 @@ fn a_client_cannot_be_gone_where_nobody_heard_of_its_deletion() {
 #[test]
 fn only_the_expectation_is_wrong() {
     let mut plan = read(GONE_TOO_EARLY);
-    let Some(What::Expect(last)) = plan.acts.last_mut().map(|act| &mut act.what) else {
+    let Some(PlanItem::Expect(last)) = plan.acts.last_mut().map(|act| &mut act.what) else {
         panic!("the wrong promise comes last");
     };
-    last.on = On::Many(vec!["n1".into(), "n2".into()]);
+    last.on = NodeSelector::Many(vec!["n1".into(), "n2".into()]);
     assert_eq!(core_mode::run(&plan).failure, None);
 }
 
 #[test]
-fn the_command_of_the_tour_tells_the_failure_and_draws_it() {
+fn tour_command_reports_and_renders_the_failure() {
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("tour.html");
     let output = symbolon_sim(&["replay", GONE_TOO_EARLY, "--html", &page.display().to_string()]);
     let told = String::from_utf8(output.stdout).expect("it prints text");
@@ -69,7 +69,8 @@ fn the_command_of_the_tour_tells_the_failure_and_draws_it() {
 #[test]
 fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     let plan = read(GONE_TOO_EARLY);
-    let shrunk = shrink(&World::Quick.with(None), &plan, Bound::QUICK).expect("the scenario fails on purpose");
+    let shrunk =
+        shrink(&SimulationMode::Quick.with(None), &plan, ShrinkLimits::QUICK).expect("the scenario fails on purpose");
     assert!(shrunk.failure.what.contains("client shop is gone: n3: still present"), "{}", shrunk.failure.what);
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
     assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
@@ -80,7 +81,7 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
 
 fn title(act: &symbolon_sim::plan::Act) -> String {
     match &act.what {
-        What::Step(step) => step.verb.title(),
-        What::Expect(expect) => expect.title(),
+        PlanItem::Step(step) => step.verb.title(),
+        PlanItem::Expect(expect) => expect.title(),
     }
 }

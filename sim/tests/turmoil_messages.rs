@@ -1,9 +1,9 @@
 //! Tests of the messages in the histories of turmoil mode.
 
 use symbolon_engine::RunMode;
-use symbolon_sim::history::{Fate, Kind, Loss, Message};
-use symbolon_sim::plan::{Link, Plan};
-use symbolon_sim::worlds::turmoil_mode;
+use symbolon_sim::history::{DeliveryOutcome, HistoryEvent, LossReason, Message};
+use symbolon_sim::modes::turmoil_mode;
+use symbolon_sim::plan::{LinkSetting, Plan};
 
 /// A client is created on n1 while a partition separates n2 from it, and n3 is down.
 const PLAN: &str = r#"
@@ -33,18 +33,22 @@ client = { id = "shop", is = "visible" }
 
 #[test]
 fn messages_are_lost_to_a_partition_and_a_crash_and_otherwise_arrive_after_they_are_sent() {
-    for link in [Link::None, Link::Required] {
+    for link in [LinkSetting::None, LinkSetting::Required] {
         let plan = Plan { link, ..Plan::parse("test.toml", PLAN).expect("the plan is valid") };
         let outcome = turmoil_mode::play(&plan, None, RunMode::WithHistory);
         assert_eq!(outcome.verdict.trace, turmoil_mode::run(&plan).verdict.trace, "{link:?}");
-        assert_eq!(outcome.linked > 0, link != Link::None);
+        assert_eq!(outcome.linked > 0, link != LinkSetting::None);
         let history = outcome.verdict.history.expect("the run records a history");
         let messages = &history.messages;
 
-        for (to, loss) in [(1, Loss::Cut), (2, Loss::Down)] {
+        for (to, loss) in [(1, LossReason::Cut), (2, LossReason::Down)] {
             let is_affected = |message: &&Message| (message.from, message.to) == (0, to) && message.sent_ms > 1510;
-            let fates: Vec<Fate> = messages.iter().filter(is_affected).map(|message| message.fate).collect();
-            assert!(!fates.is_empty() && fates.iter().all(|fate| *fate == Fate::Lost(loss)), "{link:?}: {fates:?}");
+            let fates: Vec<DeliveryOutcome> =
+                messages.iter().filter(is_affected).map(|message| message.fate).collect();
+            assert!(
+                !fates.is_empty() && fates.iter().all(|fate| *fate == DeliveryOutcome::Lost(loss)),
+                "{link:?}: {fates:?}"
+            );
         }
         for (place, message) in messages.iter().enumerate().filter(|(_, message)| message.sent_ms < 1450) {
             // Requests that are sent during startup may find their receiver not yet listening.
@@ -55,12 +59,12 @@ fn messages_are_lost_to_a_partition_and_a_crash_and_otherwise_arrive_after_they_
             if let Some(request) = message.answers.map(|request| &messages[request]) {
                 assert_eq!((request.from, request.to), (message.to, message.from));
                 assert!(request.fate.arrived_ms().is_some_and(|at_ms| at_ms <= message.sent_ms), "{request:?}");
-            } else if matches!(message.fate, Fate::Arrived { .. }) {
+            } else if matches!(message.fate, DeliveryOutcome::Arrived { .. }) {
                 assert!(messages.iter().any(|reply| reply.answers == Some(place)), "{link:?}: {message:?}");
             }
         }
         // Every replicated item is attributed to a message that arrived before the item was stored.
-        assert!(history.entries.iter().any(|entry| matches!(entry.kind, Kind::Merged { .. })));
+        assert!(history.entries.iter().any(|entry| matches!(entry.kind, HistoryEvent::Merged { .. })));
         for item in &history.items {
             for holding in item.spread.iter().filter(|holding| holding.held && holding.node != item.author) {
                 let arrived_ms = holding.message.and_then(|message| messages[message].fate.arrived_ms());

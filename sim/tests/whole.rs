@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use symbolon_core::crypto::soft;
 use symbolon_engine::{Reseed, RunMode};
-use symbolon_sim::plan::{Link, Plan, Verb, What, draw, draw_busy, draw_busy_for, draw_orderly};
-use symbolon_sim::worlds::core_mode::{self, Planted};
-use symbolon_sim::worlds::turmoil_mode::{self, Outcome, play, run, run_planted};
+use symbolon_sim::modes::core_mode::{self, ActiveMutant};
+use symbolon_sim::modes::turmoil_mode::{self, Outcome, play, run, run_with_mutant};
+use symbolon_sim::plan::{
+    LinkSetting, Plan, PlanItem, StepAction, generate, generate_busy, generate_busy_for, generate_race_free,
+};
 
 /// A plan in which one side of a partition registers a client, and the other side revokes a token after the partition.
 const CONVERSATION: &str = r#"
@@ -70,10 +72,10 @@ do = { introspect = "t" }
 "#;
 
 fn conversation(seed: u64) -> Outcome {
-    linked_conversation(seed, Link::None)
+    linked_conversation(seed, LinkSetting::None)
 }
 
-fn linked_conversation(seed: u64, link: Link) -> Outcome {
+fn linked_conversation(seed: u64, link: LinkSetting) -> Outcome {
     let plan = Plan::parse("conversation", CONVERSATION).unwrap_or_else(|error| panic!("{error}"));
     run(&Plan { seed, link, ..plan })
 }
@@ -93,8 +95,8 @@ fn three_nodes_converge() {
 }
 
 #[test]
-fn members_speak_over_links_where_a_plan_has_a_port_for_them() {
-    for link in [Link::Off, Link::Permissive, Link::Required] {
+fn members_use_replica_links_when_the_plan_enables_them() {
+    for link in [LinkSetting::Off, LinkSetting::Permissive, LinkSetting::Required] {
         let Outcome { verdict, linked, .. } = linked_conversation(1, link);
         assert_eq!(verdict.failure, None, "{link:?}");
         // An exchange is two frames. The first exchanges go over HTTP, before the links are open.
@@ -104,8 +106,8 @@ fn members_speak_over_links_where_a_plan_has_a_port_for_them() {
 }
 
 #[test]
-fn a_part_of_all_plans_has_a_port_for_links() {
-    let plans: Vec<Plan> = (0..200).map(draw_busy).filter(|plan| plan.link != Link::None).collect();
+fn some_generated_plans_enable_replica_links() {
+    let plans: Vec<Plan> = (0..200).map(generate_busy).filter(|plan| plan.link != LinkSetting::None).collect();
     assert!((30..80).contains(&plans.len()), "{}", plans.len());
     let befalls = |key: &str| plans.iter().any(|plan| plan.steps().any(|step| step.verb.key() == key));
     assert!(["roll-secret", "lose-secret", "relay", "intrude"].into_iter().all(befalls));
@@ -120,8 +122,8 @@ fn the_same_seed_gives_the_same_trace() {
 /// Prints traces, for the test below.
 #[test]
 fn tell_traces() {
-    let linked = linked_conversation(4, Link::Required);
-    println!("traces {} {} {}", hex(&conversation(4)), hex(&linked), hex(&run(&draw_busy(1))));
+    let linked = linked_conversation(4, LinkSetting::Required);
+    println!("traces {} {} {}", hex(&conversation(4)), hex(&linked), hex(&run(&generate_busy(1))));
 }
 
 #[test]
@@ -165,16 +167,16 @@ fn crashes_and_shutdowns_give_one_trace_whatever_ran_before() {
 }
 
 #[test]
-fn drawn_plans_hold() {
+fn generated_plans_pass() {
     for seed in 0..3 {
-        let verdict = run(&draw_busy(seed)).verdict;
+        let verdict = run(&generate_busy(seed)).verdict;
         assert_eq!(verdict.failure, None, "symbolon-sim replay {seed} --world whole");
         assert!(verdict.converged_ms.is_some(), "seed {seed}");
     }
 }
 
 #[test]
-fn other_draws_begin_when_they_are_told_to() {
+fn reseeding_takes_effect_at_the_given_time() {
     let plan = Plan::parse("conversation", CONVERSATION).unwrap_or_else(|error| panic!("{error}"));
     let reseeded = |at_ms: u64, salt: u64| hex(&play(&plan, None, RunMode::Reseeded(Reseed { at_ms, salt })));
     assert_eq!(reseeded(u64::MAX, 1), hex(&run(&plan)));
@@ -183,15 +185,15 @@ fn other_draws_begin_when_they_are_told_to() {
 }
 
 #[test]
-fn drawn_plans_are_busy() {
-    let answered: Vec<u64> = (1..3).map(|seed| run(&draw_busy_for(seed, 3)).answered).collect();
+fn generated_plans_have_client_load() {
+    let answered: Vec<u64> = (1..3).map(|seed| run(&generate_busy_for(seed, 3)).answered).collect();
     assert!(answered.iter().sum::<u64>() >= 2 * 200, "{answered:?}");
 }
 
 #[test]
-fn callers_come_on_top_of_what_the_seed_draws() {
+fn client_load_is_added_to_the_base_plan_of_the_seed() {
     for seed in 0..50 {
-        let (plain, mut busy) = (draw(seed), draw_busy(seed));
+        let (plain, mut busy) = (generate(seed), generate_busy(seed));
         let is_callers = |act: &symbolon_sim::plan::Act| !plain.acts.contains(act);
         assert!(busy.acts.iter().filter(|act| is_callers(act)).count() >= 200, "seed {seed}");
         busy.acts.retain(|act| !is_callers(act));
@@ -201,15 +203,15 @@ fn callers_come_on_top_of_what_the_seed_draws() {
 }
 
 #[test]
-fn a_plan_with_callers_is_read_as_it_was_written() {
-    let plan = draw_busy(5);
+fn plan_with_client_load_round_trips() {
+    let plan = generate_busy(5);
     let read = Plan::parse("busy", &plan.to_toml()).unwrap_or_else(|error| panic!("{error}"));
     let steps = |plan: &Plan| plan.steps().cloned().collect::<Vec<_>>();
     assert_eq!(steps(&read), steps(&plan));
 }
 
 #[test]
-fn signatures_are_those_of_rust_crypto() {
+fn signatures_match_rust_crypto() {
     let random = Arc::new(soft::SeededRandom::new([7; 32]));
     let (ours, theirs) = (turmoil_mode::crypto(random.clone()).ecdsa, soft::crypto(random).ecdsa);
     for at in 0..=255 {
@@ -226,20 +228,20 @@ fn signatures_are_those_of_rust_crypto() {
 }
 
 #[test]
-fn planted_mistakes_are_found() {
-    for planted in [Planted::SendBeforeDurable, Planted::LoseWrites] {
-        let found = (0..40).find_map(|seed| run_planted(&draw(seed), Some(planted)).verdict.failure);
+fn mutants_are_detected_in_turmoil_mode() {
+    for planted in [ActiveMutant::SendBeforeDurable, ActiveMutant::LoseWrites] {
+        let found = (0..40).find_map(|seed| run_with_mutant(&generate(seed), Some(planted)).verdict.failure);
         let found = found.unwrap_or_else(|| panic!("nothing found {planted:?}"));
         assert_ne!(found.check, "world", "{planted:?}: {}", found.what);
     }
 }
 
 #[test]
-fn quick_and_whole_end_alike() {
+fn core_and_turmoil_modes_reach_the_same_state() {
     let mut judged = 0;
     for seed in 0..4 {
-        let plan = draw_orderly(seed);
-        let (verdict, quick) = core_mode::sense(&plan);
+        let plan = generate_race_free(seed);
+        let (verdict, quick) = core_mode::run_with_outcome(&plan);
         assert_eq!(verdict.failure, None, "seed {seed} in quick");
         let whole = run(&plan);
         assert_eq!(whole.verdict.failure, None, "seed {seed} in whole");
@@ -250,11 +252,12 @@ fn quick_and_whole_end_alike() {
 }
 
 #[test]
-fn what_ends_otherwise_is_told() {
-    let mut seeds = (0..20).map(|seed| (draw_orderly(seed), core_mode::sense(&draw_orderly(seed)).1));
+fn differing_outcomes_are_reported() {
+    let mut seeds =
+        (0..20).map(|seed| (generate_race_free(seed), core_mode::run_with_outcome(&generate_race_free(seed)).1));
     let (mut plan, sense) =
         seeds.find(|(_, sense)| !sense.meaning.plain.is_empty()).expect("somebody defines a scope");
-    plan.acts.retain(|act| !matches!(&act.what, What::Step(step) if matches!(step.verb, Verb::DefineScope(_) | Verb::RemoveScope(_))));
-    let difference = sense.difference(&core_mode::sense(&plan).1);
+    plan.acts.retain(|act| !matches!(&act.what, PlanItem::Step(step) if matches!(step.verb, StepAction::DefineScope(_) | StepAction::RemoveScope(_))));
+    let difference = sense.difference(&core_mode::run_with_outcome(&plan).1);
     assert!(difference.is_some_and(|difference| difference.starts_with("member ")));
 }

@@ -1,12 +1,12 @@
 //! Tests of generated workloads: steps find their targets, and plans with resolved patterns reproduce their runs.
 
-use symbolon_engine::shrink::{Bound, shrink};
+use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Failure, Plan as _, RunMode, World as _};
 use symbolon_sim::coverage::Situation;
-use symbolon_sim::plan::{Plan, Verb, draw, draw_busy};
-use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::core_mode::{self, Planted, Verdict};
-use symbolon_sim::worlds::turmoil_mode;
+use symbolon_sim::modes::core_mode::{self, ActiveMutant, Verdict};
+use symbolon_sim::modes::turmoil_mode;
+use symbolon_sim::plan::{Plan, StepAction, generate, generate_busy};
+use symbolon_sim::simulation::SimulationMode;
 
 fn parse(text: &str) -> Plan {
     Plan::parse("plan.toml", text).unwrap_or_else(|error| panic!("{error}"))
@@ -20,14 +20,19 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 
 #[test]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
-    let core = percent_without_target((0..20).map(|seed| core_mode::run(&draw(seed))));
-    let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&draw_busy(seed)).verdict));
+    let core = percent_without_target((0..20).map(|seed| core_mode::run(&generate(seed))));
+    let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&generate_busy(seed)).verdict));
     assert!((1..=15).contains(&core) && on_nodes <= 15, "core mode: {core}%, turmoil mode: {on_nodes}%");
 }
 
 #[test]
 fn resolved_plan_has_no_patterns_and_the_same_trace() {
-    for (world, seed) in [(World::Quick, 0), (World::Quick, 3), (World::Quick, 8), (World::Whole, 3)] {
+    for (world, seed) in [
+        (SimulationMode::Quick, 0),
+        (SimulationMode::Quick, 3),
+        (SimulationMode::Quick, 8),
+        (SimulationMode::Whole, 3),
+    ] {
         let simulation = world.with(None);
         let generated = simulation.draw(seed);
         let mut resolved = generated.clone();
@@ -41,8 +46,8 @@ fn resolved_plan_has_no_patterns_and_the_same_trace() {
 
 #[test]
 fn shrunk_plan_has_concrete_names() {
-    let simulation = World::Quick.with(Some(Planted::LoseWrites));
-    let bound = Bound { runs: 2, ..Bound::QUICK };
+    let simulation = SimulationMode::Quick.with(Some(ActiveMutant::LoseWrites));
+    let bound = ShrinkLimits { runs: 2, ..ShrinkLimits::QUICK };
     let shrunk = (0..20).find_map(|seed| shrink(&simulation, &simulation.draw(seed), bound));
     let text = shrunk.expect("a seed detects lost writes").plan.to_toml();
     assert!(text.contains("introspect") && !text.contains(['*', '|']) && !text.contains("patterns"), "{text}");
@@ -74,7 +79,11 @@ fn token_requests(head: &str) -> Plan {
 fn pattern_chooses_mostly_existing_and_sometimes_deleted_matches() {
     let verdict = core_mode::run(&token_requests("patterns = true"));
     let chosen = |name: &str| {
-        verdict.plan.steps().filter(|step| matches!(&step.verb, Verb::Token(token) if token.client == name)).count()
+        verdict
+            .plan
+            .steps()
+            .filter(|step| matches!(&step.verb, StepAction::Token(token) if token.client == name))
+            .count()
     };
     assert_eq!((chosen("c0") + chosen("c1"), verdict.steps.missing_target), (100, 0));
     assert!((1..=25).contains(&chosen("c1")), "{} requests of the deleted client", chosen("c1"));

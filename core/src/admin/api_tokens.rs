@@ -10,12 +10,14 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop};
 use crate::config::MAX_USER_INVITATION_TTL;
 use crate::mutants::{self, Mutant};
+use crate::request::{
+    Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
+};
 use crate::state::{
-    Activity, ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Rejection, StoredToken, Subject, TokenAccess,
-    TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
+    Activity, ApiToken, Capability, CellId, CutoffSubject, DataKey, MAX_TOKEN_OWNERS, Rejection, StoredToken,
+    TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -150,9 +152,11 @@ fn eligible_owner(state: &View, user: &str, role: TokenRole) -> Result<TokenOwne
 }
 
 /// Finds a token, which another node may have created a moment ago.
-fn find(state: &View, id: &str) -> Result<ApiToken, Stop<Refusal>> {
+fn find(state: &View, id: &str) -> Result<ApiToken, EarlyExit<Refusal>> {
     state.merged_token(id).ok_or_else(|| match is_id(id) {
-        true => Stop::Missing(state.newer(DataKey::ApiToken(id.to_owned())), Refusal::not_found("API token", id)),
+        true => {
+            EarlyExit::Missing(state.newer(DataKey::ApiToken(id.to_owned())), Refusal::not_found("API token", id))
+        }
         // The text may be a whole token, which must not reach the audit log.
         false => Refusal::invalid("id", "an API token's ID consists of 16 hexadecimal digits").into(),
     })
@@ -163,7 +167,7 @@ fn subject_of(id: &str) -> String {
     if is_id(id) { id.to_owned() } else { String::new() }
 }
 
-fn details<const N: usize>(fields: [(&str, serde_json::Value); N]) -> Details {
+fn details<const N: usize>(fields: [(&str, serde_json::Value); N]) -> AuditDetails {
     fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
@@ -233,7 +237,7 @@ impl Decision for CreateApiToken {
         self.name.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
+    fn details(&self, _: &View) -> AuditDetails {
         let grants: Vec<&str> = self.grants.iter().map(|grant| grant.name()).collect();
         details([
             ("owner", json!(self.owner())),
@@ -243,7 +247,7 @@ impl Decision for CreateApiToken {
         ])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<CreatedApiToken> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
         let (state, now) = (on.state, on.now.wall);
         let creator = manager(state, &self.creator)?;
         self.check(state, now)?;
@@ -265,7 +269,7 @@ impl Decision for CreateApiToken {
             former_owners,
             creator: creator.filter(|_| !mutants::on(Mutant::ApiTokenOutlivesCreator)),
             resets: state.token_resets(),
-            cutoffs: state.cutoffs(&[Subject::Everybody]).to_text(),
+            cutoffs: state.cutoffs(&[CutoffSubject::Everybody]).to_text(),
         };
         let mut changes = vec![Change::put(id.as_str(), &record)?];
         changes.extend(prune(state, now));
@@ -287,11 +291,11 @@ impl Decision for RevokeApiToken {
         subject_of(&self.id)
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         details([("name", json!(before.get::<ApiToken>(&self.id).map(|token| &token.name)))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         find(on.state, &self.id)?;
         Ok(((), Change::revoke(Revocation::ApiToken(&self.id), on.state)))
     }
@@ -307,7 +311,7 @@ impl Decision for TransferApiToken {
         subject_of(&self.id)
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let token = before.get::<ApiToken>(&self.id);
         details([
             ("name", json!(token.map(|token| &token.name))),
@@ -316,7 +320,7 @@ impl Decision for TransferApiToken {
         ])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, id) = (on.state, self.id.as_str());
         let by = manager(state, &self.by)?;
         let mut token = find(state, id)?;
@@ -345,14 +349,14 @@ impl Decision for AuthenticateApiToken {
 
     const NAME: &'static str = "use_api_token";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<TokenAccess, ApiTokenFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<TokenAccess, ApiTokenFault> {
         let state = on.state;
         if !state.may(Activity::Validate) {
             return Err(ApiTokenFault::NotReady.into());
         }
         let id = api_token_id(&self.token).ok_or(ApiTokenFault::Unknown)?;
         let Some(record) = state.get::<ApiToken>(id) else {
-            return Err(Stop::Missing(state.newer(DataKey::ApiToken(id.to_owned())), ApiTokenFault::Unknown));
+            return Err(EarlyExit::Missing(state.newer(DataKey::ApiToken(id.to_owned())), ApiTokenFault::Unknown));
         };
         if !bool::from(record.hash[..].ct_eq(&hash(&self.token)[..])) {
             return Err(ApiTokenFault::Unknown.into());

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use super::api_tokens::{ApiTokenFault, active_access};
 use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
-use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, UserDenial, Work};
 use crate::login::exposure::Channel;
-use crate::login::{RecheckUser, Rechecked, Session};
+use crate::login::{RecheckOutcome, RecheckUser, Session};
 use crate::mutants::{self, Mutant};
+use crate::request::{Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, UserDenial, Work};
 use crate::state::{
-    CellId, Client, Guard, Kind, Member, OffboardingSchedule, Permission, Rejection, StatementKind, TokenDenial,
-    TokenGrant, TokenRole, View, WriteKind, status,
+    CellId, Client, CollectionInfo, CollectionValue, Guard, OffboardingSchedule, Permission, Rejection,
+    StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -96,7 +96,7 @@ fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permissio
         _ => return Err(UserDenial::SessionEnded.into()),
     }
     // A browser is sent to the sign-in page before it submits a form, so its routes check its freshness.
-    let is_stale = !session.in_browser && !session.may_empower(state, now);
+    let is_stale = !session.in_browser && !session.may_grant_privileges(state, now);
     match is_stale && is_privileged(needed) && state.policies().require_recent_sign_in == Some(true) {
         true => Err(UserDenial::NotRecent.into()),
         false => Ok(()),
@@ -114,7 +114,7 @@ fn check_app_freshness(principal: &Principal, before: &Context<'_>, changes: &[C
         matches!(change, Change::Put(cell, _) | Change::Remove(cell) if cell.collection == Client::COLLECTION)
             && is_privileged(&permissions_for(before.state, std::slice::from_ref(change)))
     };
-    let is_stale = session.in_browser && !session.may_empower(before.state, before.now.wall);
+    let is_stale = session.in_browser && !session.may_grant_privileges(before.state, before.now.wall);
     if is_stale && changes.iter().any(is_guarded) { Err(UserDenial::NotRecentForApp.into()) } else { Ok(()) }
 }
 
@@ -138,7 +138,7 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
 
 /// All permissions that these changes require.
 pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permission> {
-    let guard = |cell: &CellId| Kind::of(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
+    let guard = |cell: &CellId| CollectionInfo::of(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
     let disables = |user: &str| {
         let key = CellId::new(status::USERS, user);
         changes.iter().any(|it| matches!(it, Change::Put(cell, value) if *cell == key && *value == status::denied()))
@@ -183,7 +183,7 @@ where
         self.1.subject()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         self.1.details(before)
     }
 
@@ -219,7 +219,7 @@ where
 }
 
 impl Question for RecheckOnBehalfOf {
-    type Answer = Result<Rechecked, Refusal>;
+    type Answer = Result<RecheckOutcome, Refusal>;
 
     const NAME: &'static str = RecheckUser::NAME;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::users::changed;
+use super::users::patch_profile;
 use super::{EditUser, SetDisabled, SetMembership, must_repeat_denials};
-use crate::ask::Refusal;
-use crate::state::name::form;
-use crate::state::{Claimant, Group, Member, Namespace, Profile, User, View, status};
+use crate::request::Refusal;
+use crate::state::name::normalize_name;
+use crate::state::{Claimant, CollectionValue, Group, Namespace, Profile, User, View, status};
 
 /// Differences to apply to a user. Groups have their original names.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -73,11 +73,11 @@ impl BulkEdit {
         profile.remove("email_verified");
         // Another spelling of the same address would lose its verification.
         if let (Some(Value::String(new)), Some(old)) = (profile.get("email"), &user.profile.email)
-            && form(new) == form(old)
+            && normalize_name(new) == normalize_name(old)
         {
             profile.remove("email");
         }
-        let mut new = changed(user.profile, &json!(profile))?;
+        let mut new = patch_profile(user.profile, &json!(profile))?;
         // A display name that only repeats the given and the family name follows them.
         if user.profile.name.is_none() && new.name == full_name(&new) {
             profile.remove("name");
@@ -119,7 +119,7 @@ impl BulkEdit {
     }
 
     fn check_user(&self, view: &View, name: &str, user: User<'_>) -> Result<(), Refusal> {
-        let new = changed(user.profile, &json!(self.profile))?;
+        let new = patch_profile(user.profile, &json!(self.profile))?;
         new.check()?;
         if self.add_groups.union(&self.remove_groups).any(|group| view.confers_role(group)) {
             return Err(Refusal::invalid("user", "roles cannot be changed in bulk: change this user individually"));

@@ -1,4 +1,4 @@
-//! Clients: created, changed, deleted, given another secret.
+//! Creates, edits and deletes OAuth clients, and rotates their secrets.
 
 use std::time::Duration;
 
@@ -10,44 +10,44 @@ use zeroize::Zeroizing;
 
 use super::key_set::with_key_set;
 use super::rename::{check_supported, stored_group};
-use super::{access, patched};
+use super::{access, apply_patch};
 use crate::apps;
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
-use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::state::text::{MAX_NAME_BYTES, check_https_url, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, ImportedSecret, Member,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, FormerSecret, ImportedSecret,
     SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
 };
-use crate::uri::with_small_host;
+use crate::uri::with_lowercase_host;
 
-/// How long a client's former secret stays good after a rotation.
+/// How long a client's previous secret remains valid after a rotation.
 const FORMER_SECRET_TTL: Duration = Duration::from_secs(3600);
 /// The allowed length in bytes of a client secret that an administrator chooses. Only a plain hash of it is stored, so
 /// a shorter one could be guessed from a copy of the database.
-const GIVEN_SECRET_BYTES: std::ops::RangeInclusive<usize> = crate::config::MIN_CLIENT_SECRET_BYTES..=128;
+const CUSTOM_SECRET_BYTES: std::ops::RangeInclusive<usize> = crate::config::MIN_CLIENT_SECRET_BYTES..=128;
 /// URLs that pages link to. They may have a fragment. The other URLs of a client are called by nodes, and may not.
-const LINKS: [&str; 4] = ["client_uri", "logo_uri", "policy_uri", "tos_uri"];
+const LINK_FIELDS: [&str; 4] = ["client_uri", "logo_uri", "policy_uri", "tos_uri"];
 
 /// Creates a client under a fresh UUID. A confidential one gets a generated secret.
 #[derive(Debug)]
 pub struct CreateClient(pub Client);
 
-/// Creates a client whose id or secret an administrator chooses: apps have them built in, or bring them along from
-/// another server.
+/// Creates a client with an ID or secret chosen by the administrator, for apps that hard-code them or are migrating
+/// from another server.
 #[derive(Debug)]
-pub struct CreateGiven(pub Client, pub Given);
+pub struct CreateClientWithOptions(pub Client, pub ClientOptions);
 
-/// What an administrator chose for a new client. An id or a secret that is missing is generated.
+/// The administrator's options for a new client. A missing ID or secret is generated.
 #[derive(Default)]
-pub struct Given {
+pub struct ClientOptions {
     /// The client id. The id of a deleted client may be reused.
     pub id: Option<String>,
-    /// Its secret.
+    /// The client secret.
     pub secret: Option<Zeroizing<String>>,
     /// The fields of the client's access rule, which decides who may use the app.
     pub rule: Json,
@@ -56,63 +56,64 @@ pub struct Given {
 /// Changes the named fields of a client's profile, or of its rule.
 #[derive(Debug)]
 pub struct EditClient {
-    /// Its id.
+    /// The client ID.
     pub id: String,
     /// The fields that change, by their names in JSON; `null` removes a field.
     pub profile: Json,
 }
 
-/// Deletes a client for good: this beats concurrent edits.
+/// Deletes a client. The deletion wins over concurrent edits.
 #[derive(Debug)]
 pub struct DeleteClient {
-    /// Its id.
+    /// The client ID.
     pub id: String,
 }
 
-/// Generates a new secret; the former one stays good for an hour.
+/// Generates a new client secret. The previous one remains valid for an hour.
 #[derive(Debug)]
 pub struct RotateSecret {
     /// The client's id.
     pub id: String,
 }
 
-/// A client that was created, or got another secret.
-pub struct Created {
-    /// Its id.
+/// The credentials returned after creating a client or rotating its secret.
+pub struct NewClientCredentials {
+    /// The client ID.
     pub id: String,
-    /// The secret of a confidential client, which is shown this once.
+    /// The secret of a confidential client. It is returned only once.
     pub secret: Option<Zeroizing<String>>,
 }
 
-impl Given {
-    /// Takes the fields that do not belong to the profile out of a request for a new client: `client_id`, `client_secret`, and those of the access
-    /// rule.
+impl ClientOptions {
+    /// Removes and returns the fields of a creation request that are not part of the profile: `client_id`,
+    /// `client_secret` and the access rule.
     ///
     /// # Errors
-    /// The field that is wrong.
-    pub fn take(said: &mut Json) -> Result<Given, Invalid> {
-        let rule = access::take(said);
-        let mut text = |field: &'static str| match said.as_object_mut().and_then(|said| said.remove(field)) {
+    /// Fails if `client_id` or `client_secret` is not a string.
+    pub fn take(body: &mut Json) -> Result<ClientOptions, Invalid> {
+        let rule = access::take_rule(body);
+        let mut text = |field: &'static str| match body.as_object_mut().and_then(|body| body.remove(field)) {
             None | Some(Json::Null) => Ok(None),
             Some(Json::String(text)) => Ok(Some(text)),
             Some(_) => Err(Invalid::new(field, "must be a string")),
         };
-        Ok(Given { id: text("client_id")?, secret: text("client_secret")?.map(Zeroizing::new), rule })
+        Ok(ClientOptions { id: text("client_id")?, secret: text("client_secret")?.map(Zeroizing::new), rule })
     }
 }
 
-/// The profile of a new client. What is left out has the default that fits the way in which it authenticates.
+/// Parses the profile of a new client. Omitted fields get defaults that suit its authentication method.
 ///
 /// # Errors
-/// The field that is wrong.
+/// Returns the invalid field.
 pub fn new_client(profile: &Json) -> Result<Client, Invalid> {
-    Ok(with_small_hosts(as_said(profile)?, &Client::default()))
+    Ok(with_lowercase_hosts(parse_profile(profile)?, &Client::default()))
 }
 
-/// The profile of a new client, with its URLs exactly as they came: an app that registers itself will send them in the same spelling.
-pub(super) fn as_said(profile: &Json) -> Result<Client, Invalid> {
+/// Parses the profile of a new client without normalizing its URLs, because a self-registering app will send exactly
+/// the same spelling later.
+pub(super) fn parse_profile(profile: &Json) -> Result<Client, Invalid> {
     let profile = with_key_set(profile, &Json::Null)?;
-    let mut client = patched("client", &Client::default(), &profile)?;
+    let mut client = apply_patch("client", &Client::default(), &profile)?;
     if client.protocol() != AppProtocol::OpenId {
         if profile.get("token_endpoint_auth_method").is_none() && !client.protocol().has_secret() {
             client.auth_method = ClientAuthMethod::None;
@@ -120,41 +121,41 @@ pub(super) fn as_said(profile: &Json) -> Result<Client, Invalid> {
         apps::check_auth_method(&client)?;
     } else if profile.get("grant_types").is_none() {
         let is_public = !client.is_confidential();
-        let signs_people_in = is_public || !client.redirect_uris.is_empty();
+        let signs_users_in = is_public || !client.redirect_uris.is_empty();
         let fits = |grant: &&Grant| {
-            grant.by_default && grant.for_people == signs_people_in && (grant.for_public || !is_public)
+            grant.by_default && grant.for_people == signs_users_in && (grant.for_public || !is_public)
         };
         client.grants = grants::ALL.iter().filter(fits).map(|grant| grant.name.to_owned()).collect();
     }
     Ok(client)
 }
 
-/// Puts the hosts of redirect URIs into lower case: people type them with capitals, and apps send them without. URIs that are `known` already stay,
-/// since an app may send just that spelling.
-fn with_small_hosts(mut client: Client, known: &Client) -> Client {
-    let ways = [
-        (&mut client.redirect_uris, &known.redirect_uris),
-        (&mut client.post_logout_redirect_uris, &known.post_logout_redirect_uris),
+/// Lowercases the hosts of redirect URIs: administrators may type capitals, but apps send lowercase. URIs that are
+/// already stored are unchanged, because an app may depend on that spelling.
+fn with_lowercase_hosts(mut client: Client, stored: &Client) -> Client {
+    let uri_lists = [
+        (&mut client.redirect_uris, &stored.redirect_uris),
+        (&mut client.post_logout_redirect_uris, &stored.post_logout_redirect_uris),
     ];
-    for (uris, known) in ways {
-        for uri in uris.iter_mut().filter(|uri| !known.contains(uri)) {
-            *uri = with_small_host(uri);
+    for (uris, stored) in uri_lists {
+        for uri in uris.iter_mut().filter(|uri| !stored.contains(uri)) {
+            *uri = with_lowercase_host(uri);
         }
     }
     client
 }
 
-/// Names the groups in `token_groups` by their keys, and checks that every member can send the app current names.
-fn with_group_keys(state: &View, client: Client, known: &Client) -> Result<Client, Refusal> {
-    if client.current_names == Some(true) && known.current_names != Some(true) {
+/// Resolves `token_groups` to group keys. If `current_names` is being enabled, checks that every member supports it.
+fn with_group_keys(state: &View, client: Client, stored: &Client) -> Result<Client, Refusal> {
+    if client.current_names == Some(true) && stored.current_names != Some(true) {
         check_supported(state)?;
     }
-    let key = |typed: &String| stored_group(state, typed, known.token_groups.iter().flatten());
+    let key = |typed: &String| stored_group(state, typed, stored.token_groups.iter().flatten());
     Ok(Client { token_groups: client.token_groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..client })
 }
 
 impl Decision for CreateClient {
-    type Value = Created;
+    type Value = NewClientCredentials;
     type Fault = Refusal;
 
     const NAME: &'static str = "create_client";
@@ -163,49 +164,53 @@ impl Decision for CreateClient {
         self.0.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Created> {
-        create(on, &self.0, &Given::default())
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
+        create(on, &self.0, &ClientOptions::default())
     }
 }
 
-impl Decision for CreateGiven {
-    type Value = Created;
+impl Decision for CreateClientWithOptions {
+    type Value = NewClientCredentials;
     type Fault = Refusal;
 
     const NAME: &'static str = CreateClient::NAME;
 
     fn subject(&self) -> String {
-        let CreateGiven(client, given) = self;
+        let CreateClientWithOptions(client, given) = self;
         given.id.clone().unwrap_or_else(|| client.name.clone())
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Created> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
         create(on, &self.0, &self.1)
     }
 }
 
-pub(super) fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> {
+pub(super) fn create(
+    on: &Context<'_>,
+    client: &Client,
+    given: &ClientOptions,
+) -> DecisionResult<NewClientCredentials> {
     let client = Client {
         created: on.now.wall,
         creation: given.id.as_ref().map(|_| *on.crypto.bytes::<16>()),
         has_given_secret: given.secret.as_ref().map(|_| true),
         ..client.clone()
     };
-    let client = with_group_keys(on.state, apps::checked(on.state, client, None)?, &Client::default())?;
+    let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default())?;
     check(&client, &Client::default())?;
-    check_offered(on, &client, &Client::default())?;
+    check_node_support(on, &client, &Client::default())?;
     let (id, mut changes) = match &given.id {
-        Some(id) => (id.clone(), vacated(on, id)?),
+        Some(id) => (id.clone(), claim_id(on, id)?),
         None => (Sub::random(*on.crypto.bytes::<16>()).to_string(), Vec::new()),
     };
-    let (client, further) = apps::prepare(on, &id, client, None)?;
-    changes.extend(further);
+    let (client, extra) = apps::prepare(on, &id, client, None)?;
+    changes.extend(extra);
     let secret = match (client.auth_method.has_secret(), &given.secret) {
-        (true, Some(given)) => Some((given.clone(), hash_of_given(given)?)),
+        (true, Some(given)) => Some((given.clone(), hash_custom_secret(given)?)),
         (true, None) => Some(fresh_secret(on)),
         (false, None) => None,
         (false, Some(_)) if !client.protocol().has_secret() => {
-            return Err(apps::foreign("client_secret", client.protocol()).into());
+            return Err(apps::foreign_field_error("client_secret", client.protocol()).into());
         }
         (false, Some(_)) => {
             let method = client.auth_method.name();
@@ -219,18 +224,19 @@ pub(super) fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decide
     if let Some((secret, current)) = &secret {
         let hash = ClientSecret { current: *current, former: None, registration: None, creation: client.creation };
         changes.push(Change::put(id.as_str(), &hash)?);
-        changes.extend(shared(on, &id, &client, secret)?);
+        changes.extend(store_shared_secret(on, &id, &client, secret)?);
     }
     changes.push(Change::put(id.as_str(), &client)?);
-    changes.extend(pairwise::salt(on, &client)?);
+    changes.extend(pairwise::ensure_salt(on, &client)?);
     changes.extend(apps::saml::assign_certificate(on, &id, &client)?);
-    // The access rule of a deleted app with this id also holds for the new one, unless the request changes it.
+    // The access rule of a deleted app with this ID also applies to the new one, unless the request changes it.
     changes.extend(access::change_rule(on.state, &id, &given.rule)?);
-    Ok((Created { id, secret: secret.map(|(secret, _)| secret) }, changes))
+    Ok((NewClientCredentials { id, secret: secret.map(|(secret, _)| secret) }, changes))
 }
 
-/// Checks an id that an administrator chose. If a deleted client had it, the changes end all tokens of that client.
-fn vacated(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
+/// Checks that a chosen client ID is valid and free. If a deleted client had it, the returned changes revoke that
+/// client's tokens and remove its token exchange rule.
+fn claim_id(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
     check_token("client_id", id)?;
     if id.len() > MAX_NAME_BYTES {
         return Err(Refusal::invalid("client_id", format!("must be at most {MAX_NAME_BYTES} characters long")));
@@ -249,15 +255,15 @@ fn vacated(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
     Ok(Change::revoke(Revocation::App(id), on.state).into_iter().chain(rule).collect())
 }
 
-/// The hash of a secret that an administrator gives.
-pub(super) fn hash_of_given(secret: &str) -> Result<[u8; 32], Invalid> {
-    let (least, most) = (GIVEN_SECRET_BYTES.start(), GIVEN_SECRET_BYTES.end());
-    if !GIVEN_SECRET_BYTES.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-        let right = format!(
-            "must be {least} to {most} printable ASCII characters without spaces: generate a secret with `openssl \
+/// Validates and hashes a secret supplied by an administrator.
+pub(super) fn hash_custom_secret(secret: &str) -> Result<[u8; 32], Invalid> {
+    let (min, max) = (CUSTOM_SECRET_BYTES.start(), CUSTOM_SECRET_BYTES.end());
+    if !CUSTOM_SECRET_BYTES.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+        let problem = format!(
+            "must be {min} to {max} printable ASCII characters without spaces: generate a secret with `openssl \
              rand -hex 32`, or omit it to have the server generate one"
         );
-        return Err(Invalid::new("client_secret", right));
+        return Err(Invalid::new("client_secret", problem));
     }
     Ok(Sha256::digest(secret.as_bytes()).into())
 }
@@ -272,14 +278,14 @@ impl Decision for EditClient {
         self.id.clone()
     }
 
-    /// What changes of the rule, and the names of the other fields that get another value.
-    fn details(&self, before: &View) -> Details {
+    /// Records the changes to the access rule, and the names of the other changed fields.
+    fn details(&self, before: &View) -> AuditDetails {
         let mut profile = self.profile.clone();
-        let rule = access::take(&mut profile);
-        let mut details = access::told(before, &self.id, &rule);
-        let known = before.get::<Client>(&self.id).map_or(Json::Null, |client| json!(client));
+        let rule = access::take_rule(&mut profile);
+        let mut details = access::audit_details(before, &self.id, &rule);
+        let stored = before.get::<Client>(&self.id).map_or(Json::Null, |client| json!(client));
         let fields =
-            profile.as_object().into_iter().flatten().filter(|(name, value)| known[name.as_str()] != **value);
+            profile.as_object().into_iter().flatten().filter(|(name, value)| stored[name.as_str()] != **value);
         let fields: Vec<&String> = fields.map(|(name, _)| name).collect();
         if !fields.is_empty() {
             details.insert("fields".into(), json!(fields));
@@ -287,37 +293,39 @@ impl Decision for EditClient {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Client> {
-        let known = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Client> {
+        let stored = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
         on.state.check_not_suspended(Client::COLLECTION, &self.id)?;
-        let keys = known.jwks.as_deref().and_then(|keys| serde_json::from_str(keys).ok());
+        let keys = stored.jwks.as_deref().and_then(|keys| serde_json::from_str(keys).ok());
         let mut profile = self.profile.clone();
-        let rule = access::change_rule(on.state, &self.id, &access::take(&mut profile))?;
-        let client = patched("client", known, &with_key_set(&profile, &keys.unwrap_or_default())?)?;
+        let rule = access::change_rule(on.state, &self.id, &access::take_rule(&mut profile))?;
+        let client = apply_patch("client", stored, &with_key_set(&profile, &keys.unwrap_or_default())?)?;
         let client = Client {
-            created: known.created,
-            is_self_registered: known.is_self_registered,
-            creation: known.creation,
-            has_given_secret: known.has_given_secret,
-            ..with_small_hosts(client, known)
+            created: stored.created,
+            is_self_registered: stored.is_self_registered,
+            creation: stored.creation,
+            has_given_secret: stored.has_given_secret,
+            ..with_lowercase_hosts(client, stored)
         };
-        let client = with_group_keys(on.state, apps::checked(on.state, client, Some(known))?, known)?;
-        check(&client, known)?;
-        check_offered(on, &client, known)?;
+        let client = with_group_keys(on.state, apps::check_profile(on.state, client, Some(stored))?, stored)?;
+        check(&client, stored)?;
+        check_node_support(on, &client, stored)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {
-            let right = "this method requires a client secret, and the app has none: create a new app instead";
-            return Err(Refusal::invalid("token_endpoint_auth_method", right).into());
+            let problem = "this method requires a client secret, and the app has none: create a new app instead";
+            return Err(Refusal::invalid("token_endpoint_auth_method", problem).into());
         }
         if client.auth_method == ClientAuthMethod::SecretJwt && on.state.shared_secrets(&self.id).is_none() {
-            let right = "this method requires the client secret itself, but only its hash is stored: create a new app \
+            let problem = "this method requires the client secret itself, but only its hash is stored: create a new app \
                  instead";
-            return Err(Refusal::invalid("token_endpoint_auth_method", right).into());
+            return Err(Refusal::invalid("token_endpoint_auth_method", problem).into());
         }
-        let (client, further) = apps::prepare(on, &self.id, client, Some(known))?;
+        let (client, extra) = apps::prepare(on, &self.id, client, Some(stored))?;
         let change = Change::edit(on.state, &self.id, &client)?;
-        let changes =
-            change.into_iter().chain(pairwise::salt(on, &client)?).chain(unshared(&self.id, &client, known));
-        let changes = changes.chain(rule).chain(further).collect();
+        let changes = change
+            .into_iter()
+            .chain(pairwise::ensure_salt(on, &client)?)
+            .chain(remove_shared_secret(&self.id, &client, stored));
+        let changes = changes.chain(rule).chain(extra).collect();
         Ok((client, changes))
     }
 }
@@ -336,7 +344,7 @@ impl Decision for DeleteClient {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
         let mut changes = vec![
             Change::remove::<Client>(&self.id),
@@ -347,6 +355,7 @@ impl Decision for DeleteClient {
         changes.extend(super::logos::removal(on.state, &self.id));
         changes.extend(apps::removal(on, &self.id, client));
         if !mutants::on(Mutant::DenyLoses) {
+            // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
             changes.push(Change::deny(status::CLIENTS, &self.id));
         }
         Ok(((), changes))
@@ -354,7 +363,7 @@ impl Decision for DeleteClient {
 }
 
 impl Decision for RotateSecret {
-    type Value = Created;
+    type Value = NewClientCredentials;
     type Fault = Refusal;
 
     const NAME: &'static str = "rotate_secret";
@@ -363,10 +372,10 @@ impl Decision for RotateSecret {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Created> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
         let (secret, hash) = fresh_secret(on);
         let changes = replace_secret(on, &self.id, (&secret, hash), None)?;
-        Ok((Created { id: self.id.clone(), secret: Some(secret) }, changes))
+        Ok((NewClientCredentials { id: self.id.clone(), secret: Some(secret) }, changes))
     }
 }
 
@@ -382,15 +391,15 @@ pub(super) fn replace_secret(
         return Err(Refusal::invalid("token_endpoint_auth_method", "this app has no client secret to rotate"));
     }
     let until = on.now.wall.after(FORMER_SECRET_TTL);
-    let known = on.state.client_secret(id);
-    let former = known.map(|known| FormerSecret { hash: known.current, until });
-    let registration = known.and_then(|known| known.registration);
+    let stored = on.state.client_secret(id);
+    let former = stored.map(|stored| FormerSecret { hash: stored.current, until });
+    let registration = stored.and_then(|stored| stored.registration);
     let secrets = ClientSecret { current, former, registration, creation: client.creation };
     let mut changes = vec![Change::put(id, &secrets)?];
-    changes.extend(shared(on, id, client, secret)?);
+    changes.extend(store_shared_secret(on, id, client, secret)?);
     // An imported secret is kept only while it is the former one.
     let imported = on.state.imported_secret(id).map(|imported| imported.reference);
-    if imported != known.map(|known| known.current) {
+    if imported != stored.map(|stored| stored.current) {
         changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, id));
     }
     if client.has_given_secret != has_given_secret {
@@ -399,10 +408,11 @@ pub(super) fn replace_secret(
     Ok(changes)
 }
 
-/// Checks the rules that concern several fields of a profile. URLs that are `known` already are not checked again: they met the rules of their time.
-pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
+/// Validates the constraints that span several fields of a profile. URLs that are already stored are not checked
+/// again, because they were valid when they were saved.
+pub(super) fn check(client: &Client, stored: &Client) -> Result<(), Refusal> {
     client.check_keycloak_fields()?;
-    check_addresses(client, known)?;
+    check_urls(client, stored)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
         return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));
     }
@@ -422,11 +432,11 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
             return Err(Refusal::invalid("grant_types", problem));
         }
     }
-    let is_by_key = matches!(
+    let uses_key = matches!(
         client.auth_method,
         ClientAuthMethod::PrivateKeyJwt | ClientAuthMethod::TlsClient | ClientAuthMethod::SelfSignedTls
     );
-    if client.fapi2 == Some(true) && !is_by_key {
+    if client.fapi2 == Some(true) && !uses_key {
         let right = "fapi2 requires private_key_jwt, tls_client_auth or self_signed_tls_client_auth";
         return Err(Refusal::invalid("token_endpoint_auth_method", right));
     }
@@ -449,29 +459,29 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
     }
 }
 
-fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
-    let (is_vouched_for, had_wildcards) = (client.is_self_registered != Some(true), known.allows_wildcards());
-    let ways = [
-        ("redirect_uris", &client.redirect_uris, &known.redirect_uris),
-        ("post_logout_redirect_uris", &client.post_logout_redirect_uris, &known.post_logout_redirect_uris),
+fn check_urls(client: &Client, stored: &Client) -> Result<(), Invalid> {
+    let (is_trusted, had_wildcards) = (client.is_self_registered != Some(true), stored.allows_wildcards());
+    let uri_lists = [
+        ("redirect_uris", &client.redirect_uris, &stored.redirect_uris),
+        ("post_logout_redirect_uris", &client.post_logout_redirect_uris, &stored.post_logout_redirect_uris),
     ];
-    for (field, uris, known) in ways {
+    for (field, uris, stored) in uri_lists {
         for uri in uris {
             match uri.contains('*') {
                 true if client.allows_wildcards() => check_wildcard_uri(field, uri)?,
-                true if had_wildcards => check_redirect_uri(field, uri, is_vouched_for)?,
-                _ if known.contains(uri) => {}
-                _ => check_redirect_uri(field, uri, is_vouched_for)?,
+                true if had_wildcards => check_redirect_uri(field, uri, is_trusted)?,
+                _ if stored.contains(uri) => {}
+                _ => check_redirect_uri(field, uri, is_trusted)?,
             }
         }
     }
-    for ((field, address), (_, known)) in client.addresses().into_iter().zip(known.addresses()) {
-        let Some(address) = address.as_deref().filter(|_| address != known) else { continue };
+    for ((field, address), (_, stored)) in client.addresses().into_iter().zip(stored.addresses()) {
+        let Some(address) = address.as_deref().filter(|_| address != stored) else { continue };
         match field {
-            "backchannel_logout_uri" if is_vouched_for => check_logout_uri(field, address)?,
-            _ => check_address(field, address)?,
+            "backchannel_logout_uri" if is_trusted => check_logout_uri(field, address)?,
+            _ => check_https_url(field, address)?,
         }
-        if address.contains('#') && !LINKS.contains(&field) {
+        if address.contains('#') && !LINK_FIELDS.contains(&field) {
             return Err(Invalid::new(field, format!("{address:?}: this URL must not contain a fragment")));
         }
     }
@@ -480,22 +490,22 @@ fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
 
 /// Refuses algorithms for which this node has no key, and client certificates if no listener accepts them: the app
 /// could never use them. What was chosen earlier may stay, since the configuration may have changed.
-fn check_offered(on: &Context<'_>, client: &Client, known: &Client) -> Result<(), Refusal> {
-    if client.auth_method != known.auth_method && !client.auth_method.is_offered(&on.state.config) {
+fn check_node_support(on: &Context<'_>, client: &Client, stored: &Client) -> Result<(), Refusal> {
+    if client.auth_method != stored.auth_method && !client.auth_method.is_offered(&on.state.config) {
         let problem = "authentication with a client certificate requires the option mtls.listen";
         return Err(Refusal::invalid("token_endpoint_auth_method", problem));
     }
-    if let Some(name) = client.subject_type.as_deref().filter(|_| client.subject_type != known.subject_type)
+    if let Some(name) = client.subject_type.as_deref().filter(|_| client.subject_type != stored.subject_type)
         && !pairwise::TYPES.contains(&name)
     {
         let problem = format!("{name:?} is not a supported value; use one of: {}", pairwise::TYPES.join(", "));
         return Err(Refusal::invalid("subject_type", problem));
     }
-    let introspection = (&client.introspection_signed_response_alg, &known.introspection_signed_response_alg);
+    let introspection = (&client.introspection_signed_response_alg, &stored.introspection_signed_response_alg);
     let chosen = [
         ("introspection_signed_response_alg", introspection.0, introspection.1),
-        ("id_token_signed_response_alg", &client.id_token_signed_response_alg, &known.id_token_signed_response_alg),
-        ("userinfo_signed_response_alg", &client.userinfo_signed_response_alg, &known.userinfo_signed_response_alg),
+        ("id_token_signed_response_alg", &client.id_token_signed_response_alg, &stored.id_token_signed_response_alg),
+        ("userinfo_signed_response_alg", &client.userinfo_signed_response_alg, &stored.userinfo_signed_response_alg),
     ];
     for (field, wanted, before) in chosen {
         let Some(name) = wanted.as_deref().filter(|_| wanted != before) else { continue };
@@ -510,24 +520,29 @@ fn check_offered(on: &Context<'_>, client: &Client, known: &Client) -> Result<()
     Ok(())
 }
 
-/// Stores the secret itself, beside the former one, for `client_secret_jwt`: such a client signs with its secret and never sends it, so a hash is
-/// not enough.
-pub(super) fn shared(on: &Context<'_>, id: &str, client: &Client, secret: &str) -> Result<Option<Change>, Invalid> {
+/// Stores the plaintext secret, along with the previous one, for `client_secret_jwt`. Such a client signs with its
+/// secret and never sends it, so a hash is not enough.
+pub(super) fn store_shared_secret(
+    on: &Context<'_>,
+    id: &str,
+    client: &Client,
+    secret: &str,
+) -> Result<Option<Change>, Invalid> {
     if client.auth_method != ClientAuthMethod::SecretJwt {
         return Ok(None);
     }
-    let former = on.state.shared_secrets(id).and_then(|known| known.texts.first().cloned());
+    let former = on.state.shared_secrets(id).and_then(|stored| stored.texts.first().cloned());
     let texts = [secret.to_owned()].into_iter().chain(former).collect();
     Change::put(id, &SharedSecrets { texts }).map(Some)
 }
 
-/// Deletes the stored secret itself when a client no longer uses `client_secret_jwt`.
-pub(super) fn unshared(id: &str, client: &Client, before: &Client) -> Option<Change> {
+/// Deletes the plaintext secrets when a client stops using `client_secret_jwt`.
+pub(super) fn remove_shared_secret(id: &str, client: &Client, before: &Client) -> Option<Change> {
     let is_shared = |client: &Client| client.auth_method == ClientAuthMethod::SecretJwt;
     (is_shared(before) && !is_shared(client)).then(|| Change::remove::<SharedSecrets>(id))
 }
 
-/// 256 random bits as text, and their hash.
+/// Generates a 256-bit secret, and returns its base64url encoding and the hash of that text.
 pub(super) fn fresh_secret(on: &Context<'_>) -> (Zeroizing<String>, [u8; 32]) {
     let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
     let hash = Sha256::digest(secret.as_bytes()).into();
@@ -538,13 +553,13 @@ fn not_found(id: &str) -> Refusal {
     Refusal::not_found("client", id)
 }
 
-impl std::fmt::Debug for Given {
+impl std::fmt::Debug for ClientOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Given").field("id", &self.id).finish_non_exhaustive()
     }
 }
 
-impl std::fmt::Debug for Created {
+impl std::fmt::Debug for NewClientCredentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Created").field("id", &self.id).finish_non_exhaustive()
     }

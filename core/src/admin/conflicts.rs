@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{Conflict, View};
 
 /// Replaces the concurrent versions of an object with one value.
@@ -31,11 +31,11 @@ impl Decision for ResolveConflict {
         self.object.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         self.find(before).map(|conflict| ("fields".to_owned(), json!(conflict.fields))).into_iter().collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let change =
             self.find(on.state).and_then(|it| Some(Change::Put(it.cell.clone(), it.resolution(self.version)?)));
         let problem = "the object was changed by another request: review it and try again";

@@ -1,7 +1,7 @@
-//! Resetting a user's factors: for somebody who lost their phone and their recovery codes.
+//! Resets the second factors of a user who has lost both their device and their recovery codes.
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
 use crate::login::exposure::remove_factors;
+use crate::request::{Change, Context, Decision, DecisionResult, Refusal, Revocation};
 
 /// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
 /// password is enough then, unless a policy requires a second factor. Factors that another node writes concurrently are invalid too.
@@ -21,7 +21,7 @@ impl Decision for ResetFactors {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
         let mut changes = Change::revoke(Revocation::User(&self.name), on.state);
         remove_factors(on.state, &self.name, user.sub, &mut changes)?;

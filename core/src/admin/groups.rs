@@ -1,17 +1,17 @@
-//! Groups, and who belongs to them.
+//! Creates, edits and deletes groups and group memberships.
 
 use serde_json::Value as Json;
 
-use super::patched;
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
+use super::apply_patch;
 use crate::login::exposure;
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::{Claimant, Group, Membership, Namespace, WriteKind};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
 pub struct EditGroup {
-    /// Its name.
+    /// The group name.
     pub name: String,
     /// The fields that change; `null` removes a field.
     pub fields: Json,
@@ -24,7 +24,7 @@ pub struct AddGroup(pub EditGroup);
 /// Deletes a group with all its memberships, so that a later group of the same name begins without members.
 #[derive(Debug)]
 pub struct DeleteGroup {
-    /// Its name.
+    /// The group name.
     pub name: String,
 }
 
@@ -49,7 +49,7 @@ impl Decision for EditGroup {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Group> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Group> {
         self.save(on, Claimant::Automation)
     }
 }
@@ -64,16 +64,16 @@ impl Decision for AddGroup {
         self.0.subject()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Group> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Group> {
         self.0.save(on, Claimant::Administrator)
     }
 }
 
 impl EditGroup {
-    fn save(&self, on: &Context<'_>, by: Claimant<'_>) -> Decided<Group> {
-        let known = on.state.get::<Group>(&self.name);
-        let group = patched("group", known.unwrap_or(&Group::default()), &self.fields)?;
-        if known.is_some() {
+    fn save(&self, on: &Context<'_>, by: Claimant<'_>) -> DecisionResult<Group> {
+        let existing = on.state.get::<Group>(&self.name);
+        let group = apply_patch("group", existing.unwrap_or(&Group::default()), &self.fields)?;
+        if existing.is_some() {
             let change = Change::edit(on.state, &self.name, &group)?;
             return Ok((group, change.into_iter().collect()));
         }
@@ -94,7 +94,7 @@ impl Decision for DeleteGroup {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let refusal = match on.state.get::<Group>(&self.name) {
             None => Refusal::not_found("group", self.name.as_str()),
             Some(group) if group.protected == Some(true) => {
@@ -132,7 +132,7 @@ impl Decision for SetMembership {
         format!("{} {} {}", self.user, if self.belongs { "into" } else { "out of" }, self.group)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.user).ok_or_else(|| Refusal::not_found("user", self.user.as_str()))?;
         on.state.get::<Group>(&self.group).ok_or_else(|| Refusal::not_found("group", self.group.as_str()))?;
         let id = Membership::id(&self.user, &self.group);

@@ -1,36 +1,37 @@
-//! A node joins with a Kerberos ticket, which proves on which host it runs. The host is admitted by its name, once, and its node by its keys.
+//! Admits nodes that join with a Kerberos ticket. The ticket identifies the host, which may add one node; the node is
+//! identified by its keys.
 
 use sha2::{Digest, Sha256};
 
-use super::members::{admit, is_listed, no_key};
-use super::{PeerInfo, joining};
-use crate::ask::{Context, Decided, Decision, Refusal};
+use super::members::{admit, is_allowlisted, no_cluster_key};
+use super::{PeerInfo, join_message};
 use crate::config::{Config, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::Signature;
+use crate::request::{Context, Decision, DecisionResult, Refusal};
 use crate::state::View;
 
-/// A node asks to join, with a Kerberos ticket instead of an invitation.
+/// A request to join the cluster with a Kerberos ticket instead of an invitation.
 #[derive(Clone, Debug)]
 pub struct JoinByHost {
-    /// The newcomer.
+    /// The joining node.
     pub node: PeerInfo,
     /// The principal in the Kerberos ticket, such as `HTTP/n3.example.org@EXAMPLE.ORG`.
     pub principal: String,
-    /// The signature of the newcomer's gossip key over the newcomer's description of itself.
+    /// The joining node's signature over `node`, made with its gossip key.
     pub by_newcomer: Signature,
 }
 
-/// Why a host may not bring a node into the cluster.
+/// The reason why a Kerberos join request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostFault {
     /// The ticket is valid, but its host may not add this node to the cluster.
     #[error("{0}")]
     Forbidden(&'static str),
-    /// The directory has to say which hosts may join, and does not answer.
+    /// The directory that lists the allowed hosts is unreachable.
     #[error("the directory is unreachable: new nodes cannot join until it responds")]
     Silent,
-    /// The request is wrong.
+    /// The request is invalid.
     #[error(transparent)]
     Refused(#[from] Refusal),
 }
@@ -45,16 +46,16 @@ impl Decision for JoinByHost {
         format!("{} by {}", self.node.node, self.principal)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), HostFault> {
-        let (state, name) = (on.state, name_of(&self.principal));
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), HostFault> {
+        let (state, name) = (on.state, principal_hash(&self.principal));
         self.check_host(state)?;
         let key = on.crypto.ecdsa.verifying_key(&self.node.gossip_key);
-        if !key.is_some_and(|key| key.verify(&joining(&self.node), &self.by_newcomer)) {
+        if !key.is_some_and(|key| key.verify(&join_message(&self.node), &self.by_newcomer)) {
             let problem = "the join request is not signed with the joining node's gossip key";
             return Err(HostFault::from(Refusal::invalid("by_newcomer", problem)).into());
         }
         let is_known = state.roster.guests(name).any(|guest| guest == self.node.node);
-        if !is_known && let Some(problem) = self.is_taken(state, name) {
+        if !is_known && let Some(problem) = self.host_conflict(state, name) {
             return Err(HostFault::Forbidden(problem).into());
         }
         admit(on, &self.node, name, is_known).map_err(|stop| stop.map(HostFault::from))
@@ -66,42 +67,43 @@ impl JoinByHost {
     fn check_host(&self, state: &View) -> Result<(), HostFault> {
         let config: &Config = &state.config;
         let named = self.principal.strip_prefix("HTTP/").and_then(|rest| rest.rsplit_once('@'));
-        let is_ours = |realm: &str| !realm.is_empty() && realm == config.gossip.kerberos_realm;
-        let Some((host, _)) = named.filter(|(_, realm)| is_ours(realm)) else {
+        let is_own_realm = |realm: &str| !realm.is_empty() && realm == config.gossip.kerberos_realm;
+        let Some((host, _)) = named.filter(|(_, realm)| is_own_realm(realm)) else {
             return Err(HostFault::Forbidden(
                 "the Kerberos ticket must belong to a principal of the form HTTP/HOST in this cluster's realm",
             ));
         };
         if state.roster.key().is_none() {
-            return Err(no_key().into());
+            return Err(no_cluster_key().into());
         }
         if host.to_ascii_lowercase() != host_of(&self.node.address) {
             return Err(HostFault::Forbidden("the host in the node's address does not match its Kerberos ticket"));
         }
         match &config.directory_hosts {
-            _ if is_listed(config, &self.node) => Ok(()),
+            _ if is_allowlisted(config, &self.node) => Ok(()),
             Some(hosts) if !hosts.is_current => Err(HostFault::Silent),
             Some(hosts) if hosts.has(&self.node.address) => Ok(()),
-            // If the allowlist is empty and no directory lists hosts, nobody is admitted, since every machine of an
-            // organisation has a ticket.
+            // An empty allowlist without a directory admits no host, because every machine in the realm can get a
+            // ticket.
             _ => Err(HostFault::Forbidden("this host is not listed in gossip.allowed_nodes or in the directory")),
         }
     }
 
-    /// Why this host may have no further node; `None` if it may. A host has one node, and the next one may come when
-    /// the former has left by itself. If the former node was expelled, its host may be compromised, so tickets of the
-    /// host do not count any more. The same holds if nobody knows how the former node went, as before a renewal of the
-    /// cluster.
-    fn is_taken(&self, state: &View, name: [u8; 16]) -> Option<&'static str> {
+    /// Returns the reason why this host may not add another node, if any.
+    ///
+    /// A host has one node, which it may replace only after that node has left voluntarily. If the node was expelled,
+    /// the host may be compromised, so its tickets are no longer accepted. The same applies if there is no record of
+    /// how the node left, as when it left before a renewal of the cluster.
+    fn host_conflict(&self, state: &View, name: [u8; 16]) -> Option<&'static str> {
         let (roster, host) = (&state.roster, host_of(&self.node.address));
         let is_of_host = |node: &NodeId| {
             let record = state.nodes.get(node);
             *node != self.node.node && record.is_some_and(|record| host_of(&record.address) == host)
         };
         let known = state.nodes.keys().copied().filter(is_of_host);
-        let mut staying = roster.guests(name).chain(known).filter(|node| !roster.has_left(*node)).peekable();
-        staying.peek()?;
-        Some(match staying.any(|node| roster.is_member(node)) {
+        let mut remaining = roster.guests(name).chain(known).filter(|node| !roster.has_left(*node)).peekable();
+        remaining.peek()?;
+        Some(match remaining.any(|node| roster.is_member(node)) {
             true => "this host already has a node in the cluster: run `symbolon node leave` on that node first",
             false => {
                 "this host's previous node did not leave the cluster voluntarily: an administrator must invite the \
@@ -112,7 +114,7 @@ impl JoinByHost {
 }
 
 /// A hash of the principal, which takes the place of an invitation's name.
-fn name_of(principal: &str) -> [u8; 16] {
+fn principal_hash(principal: &str) -> [u8; 16] {
     // Some Kerberos servers ignore the case of host names.
     let principal = principal.to_ascii_lowercase();
     let hash = Sha256::new().chain_update(b"symbolon principal v1\0").chain_update(principal).finalize();

@@ -9,15 +9,16 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::{AddUser, Password};
-use crate::ask::{
-    Actor, Attested, Change, Context, Decided, Decision, Details, Inquiry, Refusal, Revocation, Stop, Work,
-};
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
 use crate::login::exposure::Channel;
+use crate::request::{
+    Actor, AuditDetails, Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit,
+    Refusal, Revocation, Work,
+};
 use crate::state::{
-    Activity, Capability, CellId, Claimant, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse,
-    Member, Membership, Profile, Rejection, Subject, UserInvitation, View, WriteKind, name, status,
+    Activity, Capability, CellId, Claimant, CollectionValue, CutoffSubject, DataKey, Group, InvitationCreator,
+    InvitationStatus, InvitationUse, Membership, Profile, Rejection, UserInvitation, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -25,7 +26,7 @@ use crate::time::Wall;
 pub const INVITATION_PATH: &str = "/ui/join/";
 const MIN_TTL: Duration = Duration::from_secs(60);
 /// How many old invitations one creation removes, which bounds the size of its write.
-const REMOVED_AT_ONCE: usize = 2;
+const MAX_PRUNED_PER_WRITE: usize = 2;
 
 /// Creates a reusable invitation.
 #[derive(Clone, Debug)]
@@ -99,9 +100,9 @@ pub enum InvitationFault {
     NotReady,
 }
 
-impl From<Invalid> for Stop<InvitationFault> {
-    fn from(invalid: Invalid) -> Stop<InvitationFault> {
-        Stop::Refused(InvitationFault::Invalid(invalid))
+impl From<Invalid> for EarlyExit<InvitationFault> {
+    fn from(invalid: Invalid) -> EarlyExit<InvitationFault> {
+        EarlyExit::Refused(InvitationFault::Invalid(invalid))
     }
 }
 
@@ -150,7 +151,7 @@ impl Decision for CreateInvitation {
         self.description.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
+    fn details(&self, _: &View) -> AuditDetails {
         let fields = [
             ("groups", json!(self.groups)),
             ("max_uses", json!(self.max_uses)),
@@ -159,7 +160,7 @@ impl Decision for CreateInvitation {
         fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<NewInvitation> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewInvitation> {
         let (state, now) = (on.state, on.now.wall);
         let forbidden = || Refusal::invalid("invitation", "only an administrator can create an invitation link");
         let creator = match &self.creator {
@@ -173,7 +174,7 @@ impl Decision for CreateInvitation {
         };
         self.check(state, now)?;
         let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(&on.crypto.bytes::<32>()[..]));
-        let with_cutoffs = |group: &String| (group.clone(), state.encoded_cutoffs(Subject::Group(group)));
+        let with_cutoffs = |group: &String| (group.clone(), state.encoded_cutoffs(CutoffSubject::Group(group)));
         let invitation = UserInvitation {
             hash: UserInvitation::hash_of(&secret),
             description: self.description.clone(),
@@ -181,7 +182,7 @@ impl Decision for CreateInvitation {
             expires: now.after(self.lifetime),
             max_uses: self.max_uses,
             groups: self.groups.iter().map(with_cutoffs).collect(),
-            cutoffs: state.encoded_cutoffs(Subject::Everybody),
+            cutoffs: state.encoded_cutoffs(CutoffSubject::Everybody),
             creator,
         };
         let id = UserInvitation::id_of(&secret);
@@ -196,7 +197,7 @@ impl Decision for CreateInvitation {
 fn remove_old(state: &View, now: Wall) -> Vec<Change> {
     let old = state.all::<UserInvitation>("").filter(|(_, one)| one.expires.after(USER_INVITATION_RETENTION) <= now);
     let mut changes = Vec::new();
-    for (id, _) in old.take(REMOVED_AT_ONCE) {
+    for (id, _) in old.take(MAX_PRUNED_PER_WRITE) {
         changes.push(Change::remove::<UserInvitation>(id));
         changes.push(Change::Remove(CellId::new(status::INVITATIONS, id.clone())));
         changes.extend(state.invitation_use_ids(id).map(Change::remove::<InvitationUse>));
@@ -218,17 +219,17 @@ impl Decision for RevokeInvitation {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         if on.state.value(UserInvitation::COLLECTION, &self.id).is_none() {
             let missing = on.state.newer(DataKey::Invitation(self.id.clone()));
-            return Err(Stop::Missing(missing, Refusal::not_found("invitation", self.id.as_str())));
+            return Err(EarlyExit::Missing(missing, Refusal::not_found("invitation", self.id.as_str())));
         }
         Ok(((), Change::revoke(Revocation::UserInvitation(&self.id), on.state)))
     }
 }
 
 /// The invitation with this secret and its ID, if it can be used now.
-fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitation), Stop<InvitationFault>> {
+fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitation), EarlyExit<InvitationFault>> {
     let state = on.state;
     if !state.may(Activity::Validate) {
         return Err(InvitationFault::NotReady.into());
@@ -236,7 +237,7 @@ fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitatio
     let Some((id, invitation)) = state.find_invitation(secret) else {
         // It may have been created on another node a moment ago.
         let missing = state.newer(DataKey::Invitation(UserInvitation::id_of(secret)));
-        return Err(Stop::Missing(missing, InvitationFault::Unknown));
+        return Err(EarlyExit::Missing(missing, InvitationFault::Unknown));
     };
     match (state.check(&(&*id, invitation), on.now.wall), state.invitation_status(&id, invitation, on.now.wall)) {
         (Err(Rejection::Unavailable), _) => Err(InvitationFault::NotReady.into()),
@@ -251,7 +252,7 @@ impl Decision for ReadInvitation {
 
     const NAME: &'static str = "read_invitation";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), InvitationFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), InvitationFault> {
         open(on, &self.secret).map(|_| ((), Vec::new()))
     }
 }
@@ -281,12 +282,12 @@ impl UseInvitation {
 }
 
 /// Refuses the name of a directory user who has not signed in yet, and who would otherwise be locked out.
-fn check_directory(on: &Context<'_>, user: &str) -> Result<(), Stop<InvitationFault>> {
-    match (on.state.directory(), on.known.attested()) {
-        (None, _) | (_, Some(Attested::Nobody)) => Ok(()),
-        (_, Some(Attested::Person { .. })) => Err(name_taken().into()),
-        (_, Some(Attested::Silent)) => Err(InvitationFault::DirectoryUnreachable.into()),
-        (_, None) => Err(Stop::Work(Work::AskDirectory(Inquiry::Named { username: user.to_owned() }))),
+fn check_directory(on: &Context<'_>, user: &str) -> Result<(), EarlyExit<InvitationFault>> {
+    match (on.state.directory(), on.known.directory_response()) {
+        (None, _) | (_, Some(DirectoryResponse::Nobody)) => Ok(()),
+        (_, Some(DirectoryResponse::Person { .. })) => Err(name_taken().into()),
+        (_, Some(DirectoryResponse::Silent)) => Err(InvitationFault::DirectoryUnreachable.into()),
+        (_, None) => Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Named { username: user.to_owned() }))),
     }
 }
 
@@ -298,16 +299,16 @@ impl Decision for UseInvitation {
     const NAME: &'static str = "use_invitation";
 
     fn subject(&self) -> String {
-        name::form(&self.username)
+        name::normalize_name(&self.username)
     }
 
-    fn details(&self, _: &View) -> Details {
-        Details::from_iter([("invitation".to_owned(), json!(UserInvitation::id_of(&self.secret)))])
+    fn details(&self, _: &View) -> AuditDetails {
+        AuditDetails::from_iter([("invitation".to_owned(), json!(UserInvitation::id_of(&self.secret)))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<String, InvitationFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<String, InvitationFault> {
         let (state, (id, invitation)) = (on.state, open(on, &self.secret)?);
-        let (user, profile) = (name::form(&self.username), self.profile(state)?);
+        let (user, profile) = (name::normalize_name(&self.username), self.profile(state)?);
         let add = |password| {
             let (name, groups) = (self.username.clone(), state.invitation_groups(invitation));
             let question = AddUser { name, profile: json!(profile), groups, password };

@@ -1,7 +1,7 @@
-//! Signing keys and wrapping keys.
+//! Rotates and withdraws signing keys, and adds wrapping keys.
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::crypto::Secret32;
+use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{WriteKind, status};
 
 /// Publishes a new signing key of this node. The key starts to sign once peers and JWKS caches have it; then the
@@ -9,10 +9,10 @@ use crate::state::{WriteKind, status};
 #[derive(Debug)]
 pub struct RotateSigningKey;
 
-/// Withdraws a signing key of any node at once: all its tokens are void.
+/// Immediately withdraws a signing key of any node, which invalidates all tokens that it signed.
 #[derive(Debug)]
 pub struct WithdrawSigningKey {
-    /// Its kid.
+    /// The key ID.
     pub kid: String,
 }
 
@@ -28,7 +28,7 @@ impl Decision for RotateSigningKey {
 
     const NAME: &'static str = "rotate_signing_key";
 
-    fn judge(&self, _: &Context<'_>) -> Decided {
+    fn judge(&self, _: &Context<'_>) -> DecisionResult {
         Ok(((), vec![Change::RotateSigningKey]))
     }
 }
@@ -47,7 +47,7 @@ impl Decision for WithdrawSigningKey {
         self.kid.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let is_retired =
             on.state.retired_key(&self.kid, on.now.wall).is_some() && !on.state.key_is_withdrawn(&self.kid);
         match is_retired || on.state.token_keys.contains_key(self.kid.as_str()) {
@@ -63,7 +63,7 @@ impl Decision for SetWrappingKey {
 
     const NAME: &'static str = "set_wrapping_key";
 
-    fn judge(&self, _: &Context<'_>) -> Decided {
+    fn judge(&self, _: &Context<'_>) -> DecisionResult {
         Ok(((), vec![Change::AddWrappingKey(self.key.clone())]))
     }
 }

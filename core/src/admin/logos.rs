@@ -2,8 +2,8 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal};
-use crate::state::{AppLogo, Client, Member, View};
+use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
+use crate::state::{AppLogo, Client, CollectionValue, View};
 
 /// Sets an app's logo. The caller has verified that the image is of its media type.
 pub struct SetAppLogo {
@@ -32,7 +32,7 @@ impl Decision for SetAppLogo {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.id).ok_or_else(|| Refusal::not_found("client", &self.id))?;
         let version = Sha256::digest(&self.image)[..8].iter().fold(0, |all, byte| (all << 8) | u64::from(*byte));
         let (media_type, image) = (self.media_type.to_owned(), self.image.clone());
@@ -54,7 +54,7 @@ impl Decision for RemoveAppLogo {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         on.state.get::<Client>(&self.id).ok_or_else(|| Refusal::not_found("client", &self.id))?;
         Ok(((), removal(on.state, &self.id).into_iter().collect()))
     }

@@ -1,4 +1,4 @@
-//! Questions about who belongs to the cluster: inviting, joining, leaving, and statements signed by the cluster key.
+//! Cluster membership requests: inviting, joining, leaving, and submitting signed membership statements.
 
 use std::sync::Arc;
 
@@ -6,10 +6,10 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::{PeerInfo, PinPeer};
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_STATEMENTS_AT_ONCE, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
     Activity, DataKey, EntryId, EntryKind, Rejection, Roster, Statement, StatementKind, View, WriteKind,
 };
@@ -17,12 +17,12 @@ use crate::time::Wall;
 
 const SEED_BYTES: usize = 16;
 
-/// An invitation: the part after a member's address in the string with which a new node is started.
+/// A node invitation. In the string that a new node is started with, it follows the inviting member's address.
 #[derive(Clone)]
 pub struct Invitation {
-    /// A hash of the cluster key and of the node that invites: so the newcomer knows whose cluster it joins.
+    /// A hash of the cluster key and the inviter's gossip key, which lets the joining node authenticate the cluster.
     pub fingerprint: [u8; 16],
-    /// The seed of the key pair that proves the invitation.
+    /// The seed of the key pair that proves possession of the invitation.
     pub seed: Zeroizing<[u8; SEED_BYTES]>,
 }
 
@@ -30,30 +30,31 @@ pub struct Invitation {
 #[derive(Debug)]
 pub struct Invite;
 
-/// Gives a lone node the cluster key that it was set up without. The statement is signed by that key, and makes the node a member.
+/// Sets the cluster key of a standalone node that has none. The statement is signed by that key and admits the node.
 #[derive(Debug)]
-pub struct Found(pub Statement);
+pub struct FoundCluster(pub Statement);
 
-/// A node asks to join, through an invitation.
+/// A request to join the cluster with an invitation.
 #[derive(Clone, Debug)]
 pub struct Join {
-    /// The newcomer.
+    /// The joining node.
     pub node: PeerInfo,
     /// The public key of the invitation.
     pub invitation: PublicPoint,
-    /// The signature of the invitation's key over the newcomer.
+    /// The invitation key's signature over `node`.
     pub by_invitation: Signature,
-    /// The signature of the newcomer's own gossip key over the bytes that the invitation's key signed.
+    /// The joining node's signature over the same bytes, made with its gossip key.
     pub by_newcomer: Signature,
 }
 
-/// This node leaves its cluster. Members that only this node vouched for first need the signature of another member.
+/// Removes this node from its cluster. Members whose membership depends only on this node's signature must first be
+/// re-signed by another member.
 #[derive(Debug)]
 pub struct Leave;
 
-/// What came of [`Leave`].
+/// The result of [`Leave`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Departure {
+pub enum LeaveOutcome {
     /// This node has left.
     Left,
     /// Other members have to vouch for these members first. That takes a moment, so the caller should retry.
@@ -63,20 +64,23 @@ pub enum Departure {
     NeedsKey(Vec<NodeId>),
 }
 
-/// Submits statements about members. Each statement is signed, so anybody may submit them.
+/// Submits membership statements. Each one is signed, so the sender need not be trusted.
 #[derive(Debug)]
-pub struct TellRoster(pub Vec<Statement>);
+pub struct SubmitStatements(pub Vec<Statement>);
 
 impl Invitation {
-    /// The key pair that proves the invitation.
+    /// Derives the invitation's key pair from its seed.
     pub fn key(&self, crypto: &Crypto) -> Arc<dyn SigningKey> {
+        // HKDF output is very rarely not a valid P-256 scalar. In that case, the next counter value is tried.
         (0_u8..=u8::MAX)
-            .find_map(|turn| crypto.ecdsa.signing_key(&hkdf32(&self.seed[..], &[turn], b"symbolon invitation v1")))
+            .find_map(|counter| {
+                crypto.ecdsa.signing_key(&hkdf32(&self.seed[..], &[counter], b"symbolon invitation v1"))
+            })
             .expect("hardly any number is not below the order of the curve")
     }
 }
 
-/// The fingerprint of a cluster key and of the node that invites.
+/// Hashes the cluster key together with the inviting node's gossip key.
 pub fn fingerprint(cluster_key: &PublicPoint, inviter: &PublicPoint) -> [u8; 16] {
     let hash =
         Sha256::new().chain_update(b"symbolon fingerprint v1\0").chain_update(cluster_key).chain_update(inviter);
@@ -84,17 +88,17 @@ pub fn fingerprint(cluster_key: &PublicPoint, inviter: &PublicPoint) -> [u8; 16]
     std::array::from_fn(|at| hash[at])
 }
 
-/// The bytes that a newcomer signs.
-pub fn joining(node: &PeerInfo) -> Vec<u8> {
+/// Returns the bytes that a joining node signs.
+pub fn join_message(node: &PeerInfo) -> Vec<u8> {
     [b"symbolon join v1\0", &node.gossip_key[..], &node.kem_key[..], node.address.as_bytes()].concat()
 }
 
-/// The bytes that the inviting member signs: its answer to the newcomer.
-pub fn welcoming(newcomer: NodeId, told: &str) -> Vec<u8> {
-    [b"symbolon welcome v1\0", &newcomer.0[..], told.as_bytes()].concat()
+/// Returns the bytes that the inviting member signs in its response to a joining node.
+pub fn welcome_message(newcomer: NodeId, response: &str) -> Vec<u8> {
+    [b"symbolon welcome v1\0", &newcomer.0[..], response.as_bytes()].concat()
 }
 
-pub(super) fn name_of(invitation: &PublicPoint) -> [u8; 16] {
+pub(super) fn invitation_id(invitation: &PublicPoint) -> [u8; 16] {
     let hash = Sha256::digest(invitation);
     std::array::from_fn(|at| hash[at])
 }
@@ -105,14 +109,15 @@ impl Decision for Invite {
 
     const NAME: &'static str = "invite_node";
 
-    /// A lone node has no cluster key, and `symbolon node invite` makes one after this refusal.
+    /// A missing cluster key is not audited: it is normal on a standalone node, and `symbolon node invite` responds
+    /// by creating one.
     fn is_worth_a_line(answer: &Result<Self::Value, Refusal>) -> bool {
-        !answer.as_ref().is_err_and(|refusal| *refusal == no_key())
+        !answer.as_ref().is_err_and(|refusal| *refusal == no_cluster_key())
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Invitation> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Invitation> {
         let own = on.state.nodes.get(&on.state.identity.node);
-        let (Some(key), Some(own)) = (on.state.roster.key(), own) else { return Err(no_key().into()) };
+        let (Some(key), Some(own)) = (on.state.roster.key(), own) else { return Err(no_cluster_key().into()) };
         if !on.state.roster.is_member(on.state.identity.node) {
             return Err(Refusal::invalid("node", "this node is not a member of the cluster").into());
         }
@@ -122,12 +127,12 @@ impl Decision for Invite {
         }
         let fingerprint = fingerprint(key, &own.gossip_key);
         let invitation = Invitation { fingerprint, seed: on.crypto.bytes() };
-        let change = Change::Invite(name_of(&invitation.key(on.crypto).public()));
+        let change = Change::Invite(invitation_id(&invitation.key(on.crypto).public()));
         Ok((invitation, vec![change]))
     }
 }
 
-impl Decision for Found {
+impl Decision for FoundCluster {
     /// The cluster key, which the node's configuration adopts.
     type Value = PublicPoint;
     type Fault = Refusal;
@@ -138,25 +143,25 @@ impl Decision for Found {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<PublicPoint> {
-        let Found(said) = self;
-        let wrong = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<PublicPoint> {
+        let FoundCluster(said) = self;
+        let reject = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
         if on.state.roster.key().is_some() {
-            return wrong("this cluster already has a cluster key, which cannot be replaced");
+            return reject("this cluster already has a cluster key, which cannot be replaced");
         }
-        // The pinned peers would not know the key, and each side would take the other for strangers.
+        // Pinned peers would not know the key, so each side would treat the other as an unknown node.
         if !on.state.pinned.is_empty() {
-            return Err(no_key().into());
+            return Err(no_cluster_key().into());
         }
-        let is_about_this = said.word == StatementKind::Admit && said.subject() == on.state.identity.node;
-        match is_about_this && said.is_signed(on.crypto, &said.author) {
+        let admits_self = said.word == StatementKind::Admit && said.subject() == on.state.identity.node;
+        match admits_self && said.is_signed(on.crypto, &said.author) {
             true => Ok((said.author, Vec::new())),
-            false => wrong("the membership statement does not admit this node, or its signature is invalid"),
+            false => reject("the membership statement does not admit this node, or its signature is invalid"),
         }
     }
 }
 
-/// The invitations that can still be used, as far as this node knows: who made each one, and when it expires.
+/// Returns the inviter and expiry time of each invitation that is still usable, according to this node's state.
 pub fn open_invitations(state: &View, now: Wall) -> Vec<(NodeId, Wall)> {
     let Some(key) = state.roster.key() else { return Vec::new() };
     let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
@@ -182,7 +187,7 @@ fn count_invitations(on: &Context<'_>, key: &PublicPoint, member: &PublicPoint) 
 
 impl Join {
     fn is_signed(&self, on: &Context<'_>) -> bool {
-        let said = joining(&self.node);
+        let said = join_message(&self.node);
         let signed = |key: &PublicPoint, signature: &Signature| {
             on.crypto.ecdsa.verifying_key(key).is_some_and(|key| key.verify(&said, signature))
         };
@@ -191,7 +196,7 @@ impl Join {
 
     /// Whether the newcomer will trust the answer of this node. A newcomer trusts only the member that invited it, and
     /// a load balancer may have routed its request to another node.
-    fn means_this_node(&self, state: &View) -> bool {
+    fn targets_this_node(&self, state: &View) -> bool {
         let own = state.nodes.get(&state.identity.node);
         let fingerprint = own.zip(state.roster.key()).map(|(own, key)| fingerprint(key, &own.gossip_key));
         self.node.terms.inviter.is_none_or(|inviter| Some(inviter) == fingerprint)
@@ -207,10 +212,10 @@ impl Join {
             let is_invitation =
                 said.word == StatementKind::Invites && said.subject == name && said.is_signed(crypto, key);
             let is_by_member = said.author(key).is_some_and(|author| roster.is_member(author));
-            let is_over = state.has_expired(said.made.after(INVITATION_TTL), now);
-            let is_early = said.made > now.after(state.config.gossip.max_clock_drift);
-            let is_since = said.made > roster.last_expulsion().max(roster.since()).max(accepted);
-            is_invitation && is_by_member && is_since && !is_over && !is_early
+            let is_expired = state.has_expired(said.made.after(INVITATION_TTL), now);
+            let is_in_future = said.made > now.after(state.config.gossip.max_clock_drift);
+            let is_after_cutoff = said.made > roster.last_expulsion().max(roster.since()).max(accepted);
+            is_invitation && is_by_member && is_after_cutoff && !is_expired && !is_in_future
         })
     }
 }
@@ -225,13 +230,13 @@ impl Decision for Join {
         self.node.node.to_string()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let refuse = |problem: &str| Err(Refusal::invalid("invitation", problem).into());
-        let (state, name) = (on.state, name_of(&self.invitation));
+        let (state, name) = (on.state, invitation_id(&self.invitation));
         let entry = EntryId::new(EntryKind::INVITATION, name);
         let roster = &state.roster;
         if roster.key().is_none() {
-            return Err(no_key().into());
+            return Err(no_cluster_key().into());
         }
         if !state.may(Activity::Validate) {
             return Err(Refusal::Unavailable.into());
@@ -240,7 +245,7 @@ impl Decision for Join {
             // The invitation may have been made on another node a moment ago.
             let unknown =
                 Refusal::invalid("invitation", "the invitation is unknown or has expired: request a new one");
-            return Err(Stop::Missing(state.newer(DataKey::Entry(entry)), unknown));
+            return Err(EarlyExit::Missing(state.newer(DataKey::Entry(entry)), unknown));
         };
         match state.check(&stored, on.now.wall) {
             Ok(()) => {}
@@ -255,7 +260,7 @@ impl Decision for Join {
         if !self.is_signed(on) {
             return refuse("the signatures do not match the invitation");
         }
-        if roster.is_out(self.node.node) {
+        if roster.is_removed(self.node.node) {
             return refuse("this node was expelled or has left the cluster: it can only rejoin with a new identity");
         }
         let is_known = match roster.guest(name) {
@@ -268,10 +273,10 @@ impl Decision for Join {
             }
             None => false,
         };
-        if !is_known && let Err(problem) = is_named(state, &self.node) {
+        if !is_known && let Err(problem) = check_directory_host(state, &self.node) {
             return refuse(problem);
         }
-        if !self.means_this_node(state) {
+        if !self.targets_this_node(state) {
             return refuse(
                 "the request reached a node that did not create the invitation: use the address of the \
                  inviting node",
@@ -281,8 +286,8 @@ impl Decision for Join {
     }
 }
 
-/// Makes the newcomer a member through the invitation of this name, unless it is one already.
-pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_known: bool) -> Decided {
+/// Pins the joining node and, unless it is already a member, admits it under the given invitation ID.
+pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_known: bool) -> DecisionResult {
     node.terms.check(&on.state.config)?;
     if !on.state.roster.is_member(on.state.identity.node) {
         let problem =
@@ -304,7 +309,7 @@ pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_
 }
 
 impl Decision for Leave {
-    type Value = Departure;
+    type Value = LeaveOutcome;
     type Fault = Refusal;
 
     const NAME: &'static str = "leave_cluster";
@@ -313,12 +318,12 @@ impl Decision for Leave {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Departure> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<LeaveOutcome> {
         let (own, roster) = (on.state.identity.node, &on.state.roster);
         if roster.key().is_none() {
-            return Err(no_key().into());
+            return Err(no_cluster_key().into());
         }
-        if roster.is_out(own) {
+        if roster.is_removed(own) {
             let problem = "this node was expelled or has already left the cluster: stop it, and delete its identity \
                  and data";
             return Err(Refusal::invalid("node", problem).into());
@@ -331,23 +336,24 @@ impl Decision for Leave {
                  its directory";
             return Err(Refusal::invalid("cluster", problem).into());
         }
-        let standing = roster.without(own);
-        let resting: Vec<NodeId> = roster.members().filter(|node| *node != own && !standing.contains(node)).collect();
-        let (answer, changes) = match (resting.is_empty(), standing.is_empty()) {
-            (true, _) => (Departure::Left, vec![Change::Say(StatementKind::Remove, own, None)]),
-            (false, true) => (Departure::NeedsKey(resting), Vec::new()),
+        let independent = roster.without(own);
+        let dependent: Vec<NodeId> =
+            roster.members().filter(|node| *node != own && !independent.contains(node)).collect();
+        let (answer, changes) = match (dependent.is_empty(), independent.is_empty()) {
+            (true, _) => (LeaveOutcome::Left, vec![Change::Say(StatementKind::Remove, own, None)]),
+            (false, true) => (LeaveOutcome::NeedsKey(dependent), Vec::new()),
             (false, false) => {
                 let ask = |node: &NodeId| Change::Say(StatementKind::TakeOver, *node, None);
-                let is_asked = |node: &&NodeId| !roster.is_asked_for(own, **node);
-                let changes = resting.iter().filter(is_asked).map(ask).collect();
-                (Departure::Waits(resting), changes)
+                let needs_request = |node: &&NodeId| !roster.is_asked_for(own, **node);
+                let changes = dependent.iter().filter(needs_request).map(ask).collect();
+                (LeaveOutcome::Waits(dependent), changes)
             }
         };
         Ok((answer, changes))
     }
 }
 
-impl Decision for TellRoster {
+impl Decision for SubmitStatements {
     type Value = ();
     type Fault = Refusal;
 
@@ -361,20 +367,22 @@ impl Decision for TellRoster {
         self.0.iter().map(|statement| statement.subject().to_string()).collect::<Vec<_>>().join(", ")
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
-        let TellRoster(statements) = self;
-        let Some(key) = on.state.roster.key() else { return Err(no_key().into()) };
-        let wrong = |problem: &str| Err(Refusal::invalid("statements", problem).into());
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let SubmitStatements(statements) = self;
+        let Some(key) = on.state.roster.key() else { return Err(no_cluster_key().into()) };
+        let reject = |problem: &str| Err(Refusal::invalid("statements", problem).into());
         if statements.len() > MAX_STATEMENTS_AT_ONCE {
-            return wrong("send at most 16 statements per request");
+            return reject("send at most 16 statements per request");
         }
         // Statements are stored only if the cluster key or a member signed them.
-        let counts = |statement: &Statement| match statement.author(key) {
+        let is_authorized = |statement: &Statement| match statement.author(key) {
             None => true,
             Some(author) => on.state.roster.is_member(author),
         };
-        if !statements.iter().all(|statement| counts(statement) && statement.is_signed(on.crypto, key)) {
-            return wrong("a membership statement is not signed with the cluster key or by a member of this cluster");
+        if !statements.iter().all(|statement| is_authorized(statement) && statement.is_signed(on.crypto, key)) {
+            return reject(
+                "a membership statement is not signed with the cluster key or by a member of this cluster",
+            );
         }
         let is_new = |statement: &&Statement| !on.state.entries.contains(&statement.entry().0);
         let changes = statements.iter().filter(is_new).map(|statement| Change::Tell(Arc::new(statement.clone())));
@@ -382,18 +390,18 @@ impl Decision for TellRoster {
     }
 }
 
-/// Whether the allowlist has a newcomer, by its id or by the host of its address.
-pub(super) fn is_listed(config: &Config, node: &PeerInfo) -> bool {
+/// Whether the allowlist contains the joining node's ID or host.
+pub(super) fn is_allowlisted(config: &Config, node: &PeerInfo) -> bool {
     let listed = &config.allowed_nodes;
     listed.contains(&node.node.to_string()) || listed.contains(&host_of(&node.address))
 }
 
-/// Whether a newcomer may join when the directory lists which hosts are nodes. While the directory does not answer,
-/// only the allowlist counts.
-fn is_named(state: &View, node: &PeerInfo) -> Result<(), &'static str> {
+/// Checks the joining node against the directory's list of hosts, if one is configured. While the directory is
+/// unreachable, only the allowlist applies.
+fn check_directory_host(state: &View, node: &PeerInfo) -> Result<(), &'static str> {
     match &state.config.directory_hosts {
         None => Ok(()),
-        Some(_) if is_listed(&state.config, node) => Ok(()),
+        Some(_) if is_allowlisted(&state.config, node) => Ok(()),
         Some(hosts) if !hosts.is_current => {
             Err("the directory is unreachable: new nodes cannot join until it responds")
         }
@@ -404,10 +412,10 @@ fn is_named(state: &View, node: &PeerInfo) -> Result<(), &'static str> {
     }
 }
 
-pub(super) fn no_key() -> Refusal {
-    let right = "this cluster has no cluster key: on a single node, run `symbolon node invite` locally to create one; \
+pub(super) fn no_cluster_key() -> Refusal {
+    let problem = "this cluster has no cluster key: on a single node, run `symbolon node invite` locally to create one; \
          to connect peers without a cluster key, use `symbolon node bootstrap`";
-    Refusal::invalid("cluster", right)
+    Refusal::invalid("cluster", problem)
 }
 
 impl std::fmt::Debug for Invitation {

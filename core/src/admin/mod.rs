@@ -1,5 +1,5 @@
-//! What administrators ask for, a file for each collection. Routes and commands of plain collections need nothing beyond their line in
-//! the table of [`crate::state`].
+//! Administrative requests, with one module per kind of object. A CRUD collection needs no code here: its routes and
+//! commands are derived from its entry in the collection table of [`crate::state`].
 
 mod access;
 mod api_tokens;
@@ -8,6 +8,8 @@ mod authorize;
 mod bulk;
 mod clients;
 mod conflicts;
+mod crud;
+mod explain_access;
 mod factors;
 mod groups;
 mod hosts;
@@ -20,7 +22,6 @@ mod members;
 mod node_invitations;
 mod nodes;
 mod offboarding;
-mod plain;
 mod policies;
 mod precondition;
 mod recovery;
@@ -31,7 +32,6 @@ mod sessions;
 mod settings;
 mod user_status;
 mod users;
-mod why;
 
 pub use access::SetDenial;
 pub use api_tokens::{
@@ -41,8 +41,13 @@ pub use api_tokens::{
 };
 pub use authorize::{OnBehalfOf, Principal, RecheckOnBehalfOf, authorize};
 pub use bulk::{BulkEdit, BulkStep, selected_user};
-pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
+pub use clients::{
+    ClientOptions, CreateClient, CreateClientWithOptions, DeleteClient, EditClient, NewClientCredentials,
+    RotateSecret, new_client,
+};
 pub use conflicts::ResolveConflict;
+pub use crud::{PutItem, RemoveItem};
+pub use explain_access::{AccessExplanation, ExplainAccess, SignInObstacle};
 pub use factors::ResetFactors;
 pub use groups::{AddGroup, DeleteGroup, EditGroup, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
@@ -53,24 +58,23 @@ pub use invitations::{
 pub use keys::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 pub use logos::{RemoveAppLogo, SetAppLogo};
 pub use members::{
-    Departure, Found, Invitation, Invite, Join, Leave, TellRoster, fingerprint, joining, open_invitations, welcoming,
+    FoundCluster, Invitation, Invite, Join, Leave, LeaveOutcome, SubmitStatements, fingerprint, join_message,
+    open_invitations, welcome_message,
 };
 pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitations};
-pub use nodes::{PeerInfo, PinPeer, Terms};
+pub use nodes::{JoinTerms, PeerInfo, PinPeer};
 pub use offboarding::{CancelOffboarding, MAX_OFFBOARDINGS, OffboardUser, ScheduleOffboarding};
-pub use plain::{PutPlain, RemovePlain};
 pub use policies::SetPolicies;
-pub use precondition::{Conditional, Editable, Precondition, PreconditionFailed};
-pub use recovery::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
-pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
+pub use precondition::{Conditional, EditTarget, Precondition, PreconditionFailed};
+pub use recovery::{AcceptDatabase, DuringBootstrap, RecoveryReview, Resume, bootstrap_view};
+pub use register::{ManageRegistration, REGISTRATION_SCOPE, Register, RegistrationAction};
 pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;
-pub use sessions::{EndAppAccess, EndEverything, EndListedSession, EndSession, EndSessions};
+pub use sessions::{EndAppAccess, EndListedSession, EndSession, EndSessions, RevokeEverything};
 pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
 pub use user_status::UserStatus;
 pub(crate) use users::import_users;
-pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
-pub use why::{Obstacle, Verdict, Why};
+pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, import_users_file};
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -80,22 +84,22 @@ use serde_json::Value;
 use crate::fault::Invalid;
 use crate::state::{Collection, View, claims, schema_of};
 
-/// Kinds of things that can have custom claims.
-const WITH_CLAIMS: [&str; 2] = ["user", "group"];
+/// The object kinds that can have custom claims.
+const KINDS_WITH_CLAIMS: [&str; 2] = ["user", "group"];
 
-/// A value after some of its fields were changed (RFC 7396): what the patch does not name stays, and `null` takes a field away.
-fn patched<T>(what: &'static str, value: &T, patch: &Value) -> Result<T, Invalid>
+/// Applies a JSON merge patch (RFC 7396) to a value. Omitted fields are unchanged, and `null` removes a field.
+fn apply_patch<T>(what: &'static str, value: &T, patch: &Value) -> Result<T, Invalid>
 where
     T: Serialize + DeserializeOwned + JsonSchema,
 {
     let json = serde_json::to_value(value).map_err(|problem| Invalid::new(what, problem.to_string()))?;
     check_patch(&json, patch, schema_of::<T>)?;
-    merged(what, json, patch)
+    apply_json_patch(what, json, patch)
 }
 
-/// Applies a patch to a value in JSON form. Unlike [`patched`], this never generates a schema, which is slow.
-fn merged<T: DeserializeOwned>(what: &'static str, mut json: Value, patch: &Value) -> Result<T, Invalid> {
-    let stored = WITH_CLAIMS.contains(&what).then(|| claims::stored(patch, &json)).transpose()?;
+/// Applies a patch to a value in JSON form. Unlike [`apply_patch`], this never generates a schema, which is slow.
+fn apply_json_patch<T: DeserializeOwned>(what: &'static str, mut json: Value, patch: &Value) -> Result<T, Invalid> {
+    let stored = KINDS_WITH_CLAIMS.contains(&what).then(|| claims::normalize_patch(patch, &json)).transpose()?;
     merge(&mut json, stored.as_ref().unwrap_or(patch));
     serde_path_to_error::deserialize(json).map_err(|error| match error.path().to_string().as_str() {
         "." => Invalid::new(what, error.into_inner().to_string()),
@@ -140,7 +144,8 @@ fn must_repeat_denials(state: &View, collection: Collection, id: &str) -> bool {
     !state.pinned.is_empty() || state.is_restricted_by_apply(collection, id)
 }
 
-/// JSON merge patch, section 2, except that removing members of a missing object does not create that object.
+/// Implements JSON merge patch (RFC 7396, section 2), except that removing members of a missing object does not
+/// create that object.
 fn merge(into: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         *into = patch.clone();
@@ -161,3 +166,13 @@ fn merge(into: &mut Value, patch: &Value) {
         }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    AccessExplanation as Verdict, ClientOptions as Given, CreateClientWithOptions as CreateGiven,
+    ExplainAccess as Why, FoundCluster as Found, JoinTerms as Terms, LeaveOutcome as Departure,
+    NewClientCredentials as Created, PutItem as PutPlain, RecoveryReview as Review, RegistrationAction as Manage,
+    RemoveItem as RemovePlain, RevokeEverything as EndEverything, SubmitStatements as TellRoster,
+    import_users_file as take_up, join_message as joining, welcome_message as welcoming,
+};

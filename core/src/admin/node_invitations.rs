@@ -3,12 +3,12 @@
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use super::Invitation;
-use super::members::{Join, name_of};
-use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Revocation, Stop};
+use super::members::{Join, invitation_id};
 use crate::config::INVITATION_TTL;
 use crate::crdt::NodeId;
 use crate::crypto::Crypto;
 use crate::mutants::{self, Mutant};
+use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     DataKey, EntryId, EntryKind, InvitationStatus, NodeInvitation, NodeInviter, Statement, View, WriteKind,
 };
@@ -39,7 +39,7 @@ pub struct RevokeNodeInvitation {
 impl Invitation {
     /// The ID under which members list the invitation. It does not reveal the invitation.
     pub fn id(&self, crypto: &Crypto) -> String {
-        HEXLOWER.encode(&name_of(&self.key(crypto).public()))
+        HEXLOWER.encode(&invitation_id(&self.key(crypto).public()))
     }
 }
 
@@ -98,13 +98,13 @@ impl Decision for RevokeNodeInvitation {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, unknown) = (on.state, || Refusal::not_found("invitation", self.id.as_str()));
         let name = HEXLOWER_PERMISSIVE.decode(self.id.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
         let entry = EntryId::new(EntryKind::INVITATION, name.ok_or_else(unknown)?);
         let Some(stored) = state.node_invitation(entry.id) else {
             // The invitation may have been created on another node a moment ago.
-            return Err(Stop::Missing(state.newer(DataKey::Entry(entry)), unknown()));
+            return Err(EarlyExit::Missing(state.newer(DataKey::Entry(entry)), unknown()));
         };
         if stored.is_revoked {
             return Ok(((), Vec::new()));

@@ -1,15 +1,15 @@
-//! Peers that an operator introduces to a node.
+//! Pins the peers that an operator adds to a node, after validating their keys and settings.
 
 use std::sync::Arc;
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::config::{Config, MAX_ADDRESS_BYTES, MAX_PEERS};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{KemPublicKey, PublicPoint};
+use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{PinnedPeer, StatementKind, WriteKind};
 
-/// A peer as an operator describes it: the output of `kem-info` for that peer.
+/// A peer's identity and address, as returned by its `kem-info`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerInfo {
     /// The peer's node id, which must be derived from its gossip key.
@@ -21,41 +21,42 @@ pub struct PeerInfo {
     /// Its origin.
     pub address: String,
     /// The cluster-wide settings, as the peer has them.
-    pub terms: Terms,
+    pub terms: JoinTerms,
 }
 
-/// Settings that all nodes of a cluster have in common, as one of them has them. Older nodes do not send them, and a missing one is not compared.
+/// One node's values of the settings that must match across the cluster. Older nodes do not send them, and a missing
+/// value is not compared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Terms {
+pub struct JoinTerms {
     /// The name of the cluster.
     pub cluster: Option<String>,
     /// The issuer.
     pub issuer: Option<String>,
-    /// The fingerprint in the newcomer's invitation, if it has one: of the cluster key, and of the node that the
-    /// newcomer means to ask.
+    /// The fingerprint from the joining node's invitation, if any. It identifies the cluster key and the inviting
+    /// node.
     pub inviter: Option<[u8; 16]>,
 }
 
-impl Terms {
-    /// Compares these settings with those of this node, so that no newcomer joins that could not stay.
+impl JoinTerms {
+    /// Compares these settings with this node's, so that an incompatible node is rejected before it joins.
     ///
     /// # Errors
     /// If a setting differs. The error names the option, both values, and what to do.
     pub fn check(&self, config: &Config) -> Result<(), Refusal> {
         self.check_name(config)?;
-        is_same("cluster.issuer", self.issuer.as_ref(), &config.issuer)
+        check_match("cluster.issuer", self.issuer.as_ref(), &config.issuer)
     }
 
     /// Compares the name of the cluster alone: nodes of clusters with different names never accept each other's frames.
     ///
     /// # Errors
-    /// As [`Terms::check`].
+    /// As [`JoinTerms::check`].
     pub fn check_name(&self, config: &Config) -> Result<(), Refusal> {
-        is_same("cluster.name", self.cluster.as_ref(), &config.cluster)
+        check_match("cluster.name", self.cluster.as_ref(), &config.cluster)
     }
 }
 
-fn is_same(option: &'static str, theirs: Option<&String>, ours: &str) -> Result<(), Refusal> {
+fn check_match(option: &'static str, theirs: Option<&String>, ours: &str) -> Result<(), Refusal> {
     match theirs.filter(|theirs| *theirs != ours) {
         None => Ok(()),
         Some(theirs) => Err(Refusal::invalid(
@@ -86,15 +87,15 @@ impl Decision for PinPeer {
         self.0.node.to_string()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let PinPeer(PeerInfo { node, gossip_key, kem_key, address, terms }) = self;
         terms.check_name(&on.state.config)?;
         if on.crypto.ecdsa.verifying_key(gossip_key).is_none() {
             return Err(Refusal::invalid("gossip_signing_pub_key_der", "is not a valid P-256 public key").into());
         }
         if *node != NodeId(node_id(gossip_key)) {
-            let right = "does not match the gossip key: copy both values from the node's kem-info";
-            return Err(Refusal::invalid("node_id", right).into());
+            let problem = "does not match the gossip key: copy both values from the node's kem-info";
+            return Err(Refusal::invalid("node_id", problem).into());
         }
         if *node == on.state.identity.node {
             return Err(Refusal::invalid("node_id", "a node cannot be its own peer").into());
@@ -106,16 +107,16 @@ impl Decision for PinPeer {
             return Err(Refusal::invalid("node_id", "the maximum number of pinned peers has been reached").into());
         }
         let roster = &on.state.roster;
-        if roster.is_out(*node) {
-            let right = "the peer has left the cluster or was expelled: it needs a new identity to rejoin";
-            return Err(Refusal::invalid("node_id", right).into());
+        if roster.is_removed(*node) {
+            let problem = "the peer has left the cluster or was expelled: it needs a new identity to rejoin";
+            return Err(Refusal::invalid("node_id", problem).into());
         }
         // A peer that an administrator introduces to a member becomes a member of the whole cluster.
-        let vouches = roster.is_member(on.state.identity.node) && !roster.is_member(*node);
-        let vouched = vouches.then_some(Change::Say(StatementKind::Admit, *node, None));
+        let should_admit = roster.is_member(on.state.identity.node) && !roster.is_member(*node);
+        let admission = should_admit.then_some(Change::Say(StatementKind::Admit, *node, None));
         let peer = PinnedPeer::new(*node, *gossip_key, kem_key.clone(), address.trim_end_matches('/'));
         let is_known = on.state.pinned.get(node).is_some_and(|known| **known == peer);
         let pinned = (!is_known).then(|| Change::Pin(Arc::new(peer)));
-        Ok(((), pinned.into_iter().chain(vouched).collect()))
+        Ok(((), pinned.into_iter().chain(admission).collect()))
     }
 }

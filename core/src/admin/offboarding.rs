@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::SetDisabled;
-use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, Member, OffboardingRecord, OffboardingSchedule, View, WriteKind};
+use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
+use crate::state::{Capability, CollectionValue, OffboardingRecord, OffboardingSchedule, View, WriteKind};
 use crate::time::Wall;
 
 /// The most pending offboardings. Every round of maintenance reads them.
@@ -59,7 +59,7 @@ impl Decision for OffboardUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, name, now) = (on.state, self.name.as_str(), on.now.wall);
         let user = state.user(name).ok_or_else(|| Refusal::not_found("user", name))?;
         let ((), mut changes) = SetDisabled { name: self.name.clone(), disabled: true }.judge(on)?;
@@ -95,11 +95,11 @@ impl Decision for ScheduleOffboarding {
         self.name.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
-        Details::from_iter([("scheduled_ms".to_owned(), json!(self.at.0))])
+    fn details(&self, _: &View) -> AuditDetails {
+        AuditDetails::from_iter([("scheduled_ms".to_owned(), json!(self.at.0))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, name) = (on.state, self.name.as_str());
         let user = state.user(name).ok_or_else(|| Refusal::not_found("user", name))?;
         let pending = state.offboarding_schedule(name);
@@ -138,7 +138,7 @@ impl Decision for CancelOffboarding {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
         check_not_in_effect(on, &self.name)?;
         Ok(((), Vec::from_iter(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name))))

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::patched;
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use super::apply_patch;
 use crate::config::Policies;
-use crate::state::{Capability, ClusterPolicies, Member, PolicyAuthor, View};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
+use crate::state::{Capability, ClusterPolicies, CollectionValue, PolicyAuthor, View};
 
 /// An administrator who requires two-factor authentication of themselves can enrol for at least this long.
 const AUTHOR_GRACE: Duration = Duration::from_secs(24 * 3600);
@@ -30,7 +30,7 @@ impl SetPolicies {
     /// If a key is unknown, or its value is invalid.
     pub fn result(&self, state: &View) -> Result<Policies, Refusal> {
         let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
-        let mut policies = state.with_defaults(patched("policies", &base, &self.values)?);
+        let mut policies = state.with_defaults(apply_patch("policies", &base, &self.values)?);
         let keys = policies.two_factor_groups.iter().map(|group| state.group_key(group).to_owned());
         policies.two_factor_groups = keys.collect();
         policies.check()?;
@@ -55,15 +55,15 @@ impl Decision for SetPolicies {
         "policies".to_owned()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let (Ok(policies), former) = (self.result(before), json!(before.cluster_policies())) else {
-            return Details::new();
+            return AuditDetails::new();
         };
-        let Value::Object(values) = json!(policies) else { return Details::new() };
+        let Value::Object(values) = json!(policies) else { return AuditDetails::new() };
         values.into_iter().filter(|(key, value)| former[key] != *value).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, id) = (on.state, ClusterPolicies::ID);
         let (policies, former) = (self.result(state)?, state.cluster_policies());
         let stored: Vec<&ClusterPolicies> = state.stored_policies().collect();

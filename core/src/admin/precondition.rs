@@ -3,12 +3,12 @@
 
 use serde_json::{Value, json};
 
-use crate::ask::{Context, Details, Outcome, Question};
-use crate::state::{Client, Group, Kind, Permission, SectionName, View, WriteKind};
+use crate::request::{AuditDetails, Context, Outcome, Question};
+use crate::state::{Client, CollectionInfo, Group, Permission, SectionName, View, WriteKind};
 
 /// An object that administrators edit. Users and groups are identified by their original names.
 #[derive(Clone, Debug)]
-pub enum Editable {
+pub enum EditTarget {
     /// An app, with its access rule.
     App(String),
     /// A user's profile, name, status and memberships, and whether their credentials are exposed.
@@ -22,10 +22,10 @@ pub enum Editable {
     /// The administrator and help desk groups.
     RoleGroups,
     /// An entry of a plain collection.
-    Plain(&'static Kind, String),
+    Plain(&'static CollectionInfo, String),
 }
 
-impl Editable {
+impl EditTarget {
     /// A digest of the object's editable values, or `None` if it does not exist. It is equal on converged nodes, and
     /// does not depend on the value of any secret.
     pub fn revision(&self, state: &View) -> Option<String> {
@@ -34,20 +34,20 @@ impl Editable {
 
     fn values(&self, state: &View) -> Option<Value> {
         Some(match self {
-            Editable::App(id) => {
+            EditTarget::App(id) => {
                 let client = state.get::<Client>(id)?;
                 let mut rules: Vec<_> = state.app_rules(id).into_iter().map(|it| minicbor::to_vec(it).ok()).collect();
                 rules.sort();
                 json!([client, client.created.0, rules])
             }
-            Editable::User(name) => {
+            EditTarget::User(name) => {
                 let (user, groups) = (state.user(name)?, Vec::from_iter(state.groups_of(name)));
                 // A promotion accepts exposed credentials, so it depends on them.
                 let exposed = state.exposure(name).filter(|it| it.has_credential()).map(|it| it.accepted);
                 json!([user.sub.to_string(), state.user_name(name), user.profile, user.is_disabled, groups, exposed])
             }
-            Editable::Group(name) => json!([state.get::<Group>(name)?, state.group_name(name)]),
-            Editable::Section(name) => match state.section(name) {
+            EditTarget::Group(name) => json!([state.get::<Group>(name)?, state.group_name(name)]),
+            EditTarget::Section(name) => match state.section(name) {
                 Some(section) => {
                     let images = state.section_images(name).into_iter();
                     let images = Vec::from_iter(images.map(|(key, image)| (key, blake3::hash(image).to_string())));
@@ -62,9 +62,9 @@ impl Editable {
                 None if matches!(name, SectionName::Upstream(_)) => return None,
                 None => Value::Null,
             },
-            Editable::Policies => json!(state.cluster_policies()),
-            Editable::RoleGroups => json!([state.admin_group(), state.helper_group()]),
-            Editable::Plain(kind, id) => (kind.plain.as_ref()?.render)(state.value(kind.collection, id)?),
+            EditTarget::Policies => json!(state.cluster_policies()),
+            EditTarget::RoleGroups => json!([state.admin_group(), state.helper_group()]),
+            EditTarget::Plain(kind, id) => (kind.plain.as_ref()?.render)(state.value(kind.collection, id)?),
         })
     }
 }
@@ -73,7 +73,7 @@ impl Editable {
 #[derive(Clone, Debug)]
 pub struct Precondition {
     /// The object.
-    pub object: Editable,
+    pub object: EditTarget,
     /// The revisions that match. With `None`, the object matches if it exists.
     pub revisions: Option<Vec<String>>,
     /// Whether the object must match, or must not.
@@ -82,7 +82,7 @@ pub struct Precondition {
 
 impl Precondition {
     /// Requires that the object is as in this state, or is still missing.
-    pub fn unchanged(object: Editable, state: &View) -> Precondition {
+    pub fn unchanged(object: EditTarget, state: &View) -> Precondition {
         let revisions = object.revision(state).map(|revision| vec![revision]);
         Precondition { object, must_match: revisions.is_some(), revisions }
     }
@@ -113,7 +113,7 @@ impl<Q: Question> Question for Conditional<Q> {
         self.1.subject()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         self.1.details(before)
     }
 

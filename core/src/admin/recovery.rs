@@ -4,9 +4,9 @@
 use std::borrow::Cow;
 
 use super::import_users;
-use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Refusal};
 use crate::crdt::{Hlc, NodeId, ReplicaId};
-use crate::state::{Profile, Unconfirmed, View, WriteKind};
+use crate::request::{Change, Context, Decision, DecisionResult, Outcome, Question, Refusal};
+use crate::state::{Profile, RecoveryMark, View, WriteKind};
 
 /// Accepts an unconfirmed database as the truth. Because revocations may be missing from it, everything that could
 /// have been revoked is ended: sessions, grants, consents, links, API tokens, node invitations, signing keys and
@@ -16,20 +16,20 @@ pub struct AcceptDatabase;
 
 /// What an operator must review after accepting a database, because a removal may have been lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Review {
+pub struct RecoveryReview {
     /// The login names of the administrators who are not disabled.
     pub administrators: Vec<String>,
     /// The names of the upstream providers and of the directory.
     pub providers: Vec<String>,
 }
 
-impl Review {
+impl RecoveryReview {
     /// The administrators and providers of this state.
-    pub fn of(state: &View) -> Review {
+    pub fn of(state: &View) -> RecoveryReview {
         let is_active = |name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
         let administrators = state.all::<Profile>("").map(|(name, _)| name).filter(|name| is_active(name));
         let providers = state.upstreams().chain(state.directory());
-        Review {
+        RecoveryReview {
             administrators: administrators.map(|name| name.to_string()).collect(),
             providers: providers.map(|provider| provider.name.clone()).collect(),
         }
@@ -37,7 +37,7 @@ impl Review {
 }
 
 impl Decision for AcceptDatabase {
-    type Value = Review;
+    type Value = RecoveryReview;
     type Fault = Refusal;
 
     const NAME: &'static str = "accept_database";
@@ -46,12 +46,12 @@ impl Decision for AcceptDatabase {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Review> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<RecoveryReview> {
         if on.state.unconfirmed().is_none() {
             let problem = "this node's database is already confirmed, so there is nothing to accept";
             return Err(Refusal::invalid("database", problem).into());
         }
-        Ok((Review::of(on.state), vec![Change::AcceptDatabase]))
+        Ok((RecoveryReview::of(on.state), vec![Change::AcceptDatabase]))
     }
 }
 
@@ -76,7 +76,7 @@ impl Decision for Resume {
         self.peer.clone().unwrap_or_default()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let problem = match (&self.peer, on.state.is_recovering()) {
             (Some(name), true) => return Ok(((), vec![Change::Resume(Some(find_peer(on.state, name.trim())?))])),
             (None, false) if on.state.has_stale_data() => return Ok(((), vec![Change::Resume(None)])),
@@ -120,7 +120,7 @@ pub(super) fn refuse_stale_no_op<T>(
 /// The state on which the requests of `cluster bootstrap` are authenticated. On a joining node it also contains the
 /// administrators of the users file; they are never stored or replicated. On any other node it is `state` itself.
 pub fn bootstrap_view(state: &View) -> Cow<'_, View> {
-    if state.unconfirmed() != Some(Unconfirmed::Joining) {
+    if state.unconfirmed() != Some(RecoveryMark::Joining) {
         return Cow::Borrowed(state);
     }
     let administrators = state.config.users.iter().filter(|user| user.groups.contains(state.admin_group()));

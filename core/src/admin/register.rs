@@ -1,6 +1,8 @@
-//! Apps that register themselves (RFC 7591; OpenID Connect Dynamic Client Registration), and manage what they
-//! registered (RFC 7592). Nobody vouches for them: people are asked for consent before such an app gets anything, and
-//! it gets what OpenID Connect offers and no more.
+//! Dynamic client registration (RFC 7591, OpenID Connect Dynamic Client Registration) and registration management
+//! (RFC 7592).
+//!
+//! Self-registered apps are untrusted: they always require the user's consent, and are limited to the standard OpenID
+//! Connect scopes.
 
 use std::time::Duration;
 
@@ -9,22 +11,24 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use super::clients::{as_said, check as check_client, fresh_secret, shared, unshared};
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, UrlSource, Work};
+use super::clients::{check as check_client, fresh_secret, parse_profile, remove_shared_secret, store_shared_secret};
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, McpClient, OAuthError, Proof, pairwise, validate_access_token};
-use crate::state::text::check_address;
+use crate::oauth::{
+    FOREIGN_ALGORITHMS, HS256, McpClient, OAuthError, SignatureCache, pairwise, validate_access_token,
+};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal, UrlSource, Work};
+use crate::state::text::check_https_url;
 use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub, status};
 
 /// The scope of an access token that allows its bearer to register apps.
 pub const REGISTRATION_SCOPE: &str = "register_clients";
 
 /// The client metadata that an app may register. All other fields are ignored, as both standards require.
-const FIELDS: [&str; 35] = [
+const METADATA_FIELDS: [&str; 35] = [
     "application_type",
     "backchannel_logout_session_required",
     "backchannel_logout_uri",
@@ -67,37 +71,37 @@ const SCOPE: &str = "openid profile email address phone offline_access";
 
 /// `POST /register`: an app registers itself.
 pub struct Register {
-    /// What it says of itself.
+    /// The client metadata.
     pub document: Value,
     token: Option<Zeroizing<String>>,
-    proof: Proof,
+    proof: SignatureCache,
 }
 
-/// A request of an app about its own registration.
+/// An app's request to read, replace or delete its own registration.
 pub struct ManageRegistration {
-    /// Its id.
+    /// The client ID.
     pub id: String,
     /// The registration access token that the app received when it registered.
     pub token: Zeroizing<String>,
-    /// What it wants.
-    pub wish: Manage,
+    /// The requested operation.
+    pub wish: RegistrationAction,
 }
 
 /// The operation that an app requests on its registration.
 #[derive(Clone, Debug)]
-pub enum Manage {
-    /// To read it.
+pub enum RegistrationAction {
+    /// Read the registration.
     Read,
     /// Replace the registration with this document.
     Replace(Value),
-    /// To end it.
+    /// Delete the registration.
     Delete,
 }
 
 impl Register {
     /// A registration request, with the initial access token if the app presented one.
     pub fn new(document: Value, token: Option<String>) -> Register {
-        Register { document, token: token.map(Zeroizing::new), proof: Proof::default() }
+        Register { document, token: token.map(Zeroizing::new), proof: SignatureCache::default() }
     }
 
     /// Whether the caller gets a client ID that works only for MCP servers, where it would otherwise be refused.
@@ -110,12 +114,12 @@ impl Register {
         is_refused && on.state.has_mcp_servers()
     }
 
-    fn is_allowed(&self, on: &Context<'_>) -> Result<(), Stop<OAuthError>> {
+    fn check_allowed(&self, on: &Context<'_>) -> Result<(), EarlyExit<OAuthError>> {
         let refused = || invalid_token("registration requires an access token with the scope register_clients");
         match on.state.config.registration {
             Registration::Open => return Ok(()),
             Registration::Off => {
-                return Err(OAuthError::of("access_denied", "dynamic client registration is disabled").into());
+                return Err(OAuthError::with_code("access_denied", "dynamic client registration is disabled").into());
             }
             Registration::Token => {}
         }
@@ -128,8 +132,9 @@ impl Register {
             Err(fault) => return Err(fault.stop(refused(), OAuthError::not_ready())),
         };
         let scopes = claims.scope.unwrap_or_default();
-        let may = claims.cnf.is_none() && scopes.split(' ').any(|scope| scope == REGISTRATION_SCOPE);
-        if may { Ok(()) } else { Err(refused().into()) }
+        // This endpoint checks no proof of possession, so it must not accept a sender-constrained token.
+        let is_allowed = claims.cnf.is_none() && scopes.split(' ').any(|scope| scope == REGISTRATION_SCOPE);
+        if is_allowed { Ok(()) } else { Err(refused().into()) }
     }
 }
 
@@ -143,23 +148,23 @@ impl Decision for Register {
         self.document.get("client_name").and_then(Value::as_str).unwrap_or_default().chars().take(80).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Value, OAuthError> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
         if self.is_for_mcp(on) {
             let mut record = McpClient::register(&self.document)?;
             record["client_id_issued_at"] = on.now.wall.seconds().into();
             return Ok((record, Vec::new()));
         }
-        self.is_allowed(on)?;
-        let client = Client { created: on.now.wall, ..profile(on, &self.document, &Client::default())? };
+        self.check_allowed(on)?;
+        let client = Client { created: on.now.wall, ..parse_metadata(on, &self.document, &Client::default())? };
         let id = Sub::random(*on.crypto.bytes::<16>()).to_string();
         let ((secret, current), (token, registration)) = (fresh_secret(on), fresh_secret(on));
         let secrets = ClientSecret { current, former: None, registration: Some(registration), creation: None };
-        let mut changes = vec![Change::put(id.as_str(), &secrets).map_err(refused)?];
-        changes.push(Change::put(id.as_str(), &client).map_err(refused)?);
-        changes.extend(pairwise::salt(on, &client).map_err(refused)?);
-        changes.extend(shared(on, &id, &client, &secret).map_err(refused)?);
+        let mut changes = vec![Change::put(id.as_str(), &secrets).map_err(to_oauth_error)?];
+        changes.push(Change::put(id.as_str(), &client).map_err(to_oauth_error)?);
+        changes.extend(pairwise::ensure_salt(on, &client).map_err(to_oauth_error)?);
+        changes.extend(store_shared_secret(on, &id, &client, &secret).map_err(to_oauth_error)?);
         let secret = Some(secret).filter(|_| client.auth_method.has_secret());
-        Ok((record(on, &id, &client, secret.as_deref().map(String::as_str), &token), changes))
+        Ok((client_info(on, &id, &client, secret.as_deref().map(String::as_str), &token), changes))
     }
 }
 
@@ -167,31 +172,31 @@ impl ManageRegistration {
     fn replace(
         &self,
         on: &Context<'_>,
-        known: &Client,
+        stored: &Client,
         secrets: &ClientSecret,
         document: &Value,
-    ) -> Decided<Value, OAuthError> {
+    ) -> DecisionResult<Value, OAuthError> {
         if document.get("client_id").and_then(Value::as_str) != Some(self.id.as_str()) {
             return Err(invalid_metadata("client_id must match the registered client").into());
         }
-        let client = Client { created: known.created, ..profile(on, document, known)? };
+        let client = Client { created: stored.created, ..parse_metadata(on, document, stored)? };
         let mut changes: Vec<Change> =
-            Change::edit(on.state, &self.id, &client).map_err(refused)?.into_iter().collect();
-        changes.extend(pairwise::salt(on, &client).map_err(refused)?);
-        changes.extend(unshared(&self.id, &client, known));
+            Change::edit(on.state, &self.id, &client).map_err(to_oauth_error)?.into_iter().collect();
+        changes.extend(pairwise::ensure_salt(on, &client).map_err(to_oauth_error)?);
+        changes.extend(remove_shared_secret(&self.id, &client, stored));
         // The client gets a new secret if it never received the former one, or if this server has to store the secret
         // itself and has only a hash.
         let is_shared = |client: &Client| client.auth_method == ClientAuthMethod::SecretJwt;
-        let needs_fresh = client.auth_method.has_secret() && !known.auth_method.has_secret()
-            || is_shared(&client) && !is_shared(known);
+        let needs_fresh = client.auth_method.has_secret() && !stored.auth_method.has_secret()
+            || is_shared(&client) && !is_shared(stored);
         let fresh = needs_fresh.then(|| fresh_secret(on));
         if let Some((secret, current)) = &fresh {
-            changes.extend(shared(on, &self.id, &client, secret).map_err(refused)?);
+            changes.extend(store_shared_secret(on, &self.id, &client, secret).map_err(to_oauth_error)?);
             let secrets = ClientSecret { current: *current, former: None, ..secrets.clone() };
-            changes.push(Change::put(self.id.as_str(), &secrets).map_err(refused)?);
+            changes.push(Change::put(self.id.as_str(), &secrets).map_err(to_oauth_error)?);
         }
         let secret = fresh.as_ref().map(|(secret, _)| secret.as_str());
-        Ok((record(on, &self.id, &client, secret, &self.token), changes))
+        Ok((client_info(on, &self.id, &client, secret, &self.token), changes))
     }
 }
 
@@ -205,18 +210,19 @@ impl Decision for ManageRegistration {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Value, OAuthError> {
-        let wrong = || invalid_token("the registration access token is not valid for this client");
-        let unknown = || Stop::Missing(on.state.newer(DataKey::Client(self.id.clone())), wrong());
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
+        let bad_token = || invalid_token("the registration access token is not valid for this client");
+        let unknown = || EarlyExit::Missing(on.state.newer(DataKey::Client(self.id.clone())), bad_token());
         let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.get::<ClientSecret>(&self.id));
+        // An unknown client and a wrong token get the same error, as RFC 7592, section 2.1 requires.
         let (Some(client), Some(secrets)) = (client, secrets) else { return Err(unknown()) };
-        let shown: [u8; 32] = Sha256::digest(self.token.as_bytes()).into();
-        if !secrets.registration.is_some_and(|known| bool::from(known.ct_eq(&shown))) {
+        let presented: [u8; 32] = Sha256::digest(self.token.as_bytes()).into();
+        if !secrets.registration.is_some_and(|stored| bool::from(stored.ct_eq(&presented))) {
             return Err(unknown());
         }
         match &self.wish {
-            Manage::Read => Ok((record(on, &self.id, client, None, &self.token), Vec::new())),
-            Manage::Delete => {
+            RegistrationAction::Read => Ok((client_info(on, &self.id, client, None, &self.token), Vec::new())),
+            RegistrationAction::Delete => {
                 let mut changes = vec![
                     Change::remove::<Client>(&self.id),
                     Change::remove::<ClientSecret>(&self.id),
@@ -226,32 +232,33 @@ impl Decision for ManageRegistration {
                 changes.extend(super::logos::removal(on.state, &self.id));
                 Ok((Value::Null, changes))
             }
-            Manage::Replace(document) => self.replace(on, client, secrets, document),
+            RegistrationAction::Replace(document) => self.replace(on, client, secrets, document),
         }
     }
 }
 
-/// The profile that an app gets for its registration request.
-fn profile(on: &Context<'_>, document: &Value, known: &Client) -> Result<Client, Stop<OAuthError>> {
-    let Value::Object(said) = document else {
+/// Builds and validates a client profile from registration metadata.
+fn parse_metadata(on: &Context<'_>, document: &Value, stored: &Client) -> Result<Client, EarlyExit<OAuthError>> {
+    let Value::Object(metadata) = document else {
         return Err(invalid_metadata("the client metadata must be a JSON object").into());
     };
-    let is_taken = |name: &String, value: &Value| FIELDS.contains(&name.as_str()) && is_offered(on, name, value);
-    let mut taken: Map<String, Value> =
-        said.clone().into_iter().filter(|(name, value)| is_taken(name, value)).collect();
-    taken.entry("client_name").or_insert_with(|| "Unnamed app".into());
-    taken.insert("grant_types".into(), json!(GRANTS));
-    let mut client = as_said(&taken.into()).map_err(refused)?;
-    // FAPI 2.0 forbids RS256.
-    let takes_rs256 = client.fapi2 != Some(true) && on.state.config.tokens.signs_with(JwsAlgorithm::Rs256);
-    if client.id_token_signed_response_alg.is_none() && takes_rs256 {
+    let is_accepted =
+        |name: &String, value: &Value| METADATA_FIELDS.contains(&name.as_str()) && is_supported(on, name, value);
+    let mut accepted: Map<String, Value> =
+        metadata.clone().into_iter().filter(|(name, value)| is_accepted(name, value)).collect();
+    accepted.entry("client_name").or_insert_with(|| "Unnamed app".into());
+    accepted.insert("grant_types".into(), json!(GRANTS));
+    let mut client = parse_profile(&accepted.into()).map_err(to_oauth_error)?;
+    // OpenID Connect registration defaults to RS256, but FAPI 2.0 forbids it.
+    let allows_rs256 = client.fapi2 != Some(true) && on.state.config.tokens.signs_with(JwsAlgorithm::Rs256);
+    if client.id_token_signed_response_alg.is_none() && allows_rs256 {
         client.id_token_signed_response_alg = Some(JwsAlgorithm::Rs256.name().to_owned());
     }
     client.consent_required = Some(true);
     client.pkce_optional = Some(true);
     client.is_self_registered = Some(true);
     if client.redirect_uris.is_empty() {
-        return Err(OAuthError::of("invalid_redirect_uri", "redirect_uris is missing").into());
+        return Err(OAuthError::with_code("invalid_redirect_uri", "redirect_uris is missing").into());
     }
     if client.jwks.is_some() && client.jwks_uri.is_some() {
         return Err(invalid_metadata("jwks and jwks_uri are mutually exclusive").into());
@@ -259,13 +266,13 @@ fn profile(on: &Context<'_>, document: &Value, known: &Client) -> Result<Client,
     if client.initiate_login_uri.as_ref().is_some_and(|address| !address.starts_with("https://")) {
         return Err(invalid_metadata("initiate_login_uri must be an https URL").into());
     }
-    check_client(&client, known).map_err(refused)?;
+    check_client(&client, stored).map_err(to_oauth_error)?;
     check_sector(on, &client)?;
     Ok(client)
 }
 
 /// Whether this server supports the value. Other values are ignored, as if the field were missing.
-fn is_offered(on: &Context<'_>, name: &str, value: &Value) -> bool {
+fn is_supported(on: &Context<'_>, name: &str, value: &Value) -> bool {
     let Some(text) = value.as_str() else { return !value.is_null() };
     match name {
         "token_endpoint_auth_method" => {
@@ -274,26 +281,26 @@ fn is_offered(on: &Context<'_>, name: &str, value: &Value) -> bool {
         "id_token_signed_response_alg" | "userinfo_signed_response_alg" | "introspection_signed_response_alg" => {
             JwsAlgorithm::parse(text).is_some_and(|algorithm| on.state.config.tokens.signs_with(algorithm))
         }
-        "token_endpoint_auth_signing_alg" => FOREIGN_ALGORITHMS.contains(&text) || text == BY_SECRET,
+        "token_endpoint_auth_signing_alg" => FOREIGN_ALGORITHMS.contains(&text) || text == HS256,
         "request_object_signing_alg" => FOREIGN_ALGORITHMS.contains(&text),
         "subject_type" => pairwise::TYPES.contains(&text),
-        "client_uri" | "logo_uri" | "policy_uri" | "tos_uri" => check_address("client_uri", text).is_ok(),
+        "client_uri" | "logo_uri" | "policy_uri" | "tos_uri" => check_https_url("client_uri", text).is_ok(),
         _ => true,
     }
 }
 
 /// Checks that the list at `sector_identifier_uri`, which the owner of the sector publishes, has all redirect URIs (OpenID Connect Core, section
 /// 8.1).
-fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError>> {
+fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), EarlyExit<OAuthError>> {
     let Some(address) = &client.sector_identifier_uri else {
         let is_pairwise = client.subject_type.as_deref() == Some(pairwise::TYPES[1]);
-        let is_clear = !is_pairwise || pairwise::sector(client).is_some();
+        let is_unambiguous = !is_pairwise || pairwise::sector(client).is_some();
         let problem = "sector_identifier_uri is required because redirect_uris contains more than one host";
-        return if is_clear { Ok(()) } else { Err(invalid_metadata(problem).into()) };
+        return if is_unambiguous { Ok(()) } else { Err(invalid_metadata(problem).into()) };
     };
     let Some((text, _)) = on.known.fetched(address) else {
         let source = UrlSource::SelfRegistered;
-        return Err(Stop::Work(Work::Fetch { address: address.clone(), max_age: Duration::ZERO, source }));
+        return Err(EarlyExit::Work(Work::Fetch { address: address.clone(), max_age: Duration::ZERO, source }));
     };
     let listed: Vec<String> = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let Some(missing) = client.redirect_uris.iter().find(|uri| !listed.contains(uri)) else { return Ok(()) };
@@ -302,11 +309,11 @@ fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError
     Err(invalid_metadata(problem).into())
 }
 
-/// The answer with the whole registration (RFC 7591, section 3.2.1; RFC 7592, section 3).
-fn record(on: &Context<'_>, id: &str, client: &Client, secret: Option<&str>, token: &str) -> Value {
+/// Builds the client information response (RFC 7591, section 3.2.1; RFC 7592, section 3).
+fn client_info(on: &Context<'_>, id: &str, client: &Client, secret: Option<&str>, token: &str) -> Value {
     let mut record = serde_json::to_value(client).expect("profiles are texts, numbers and lists");
     let base = on.state.config.issuer.trim_end_matches('/');
-    let more = json!({
+    let extra = json!({
         "client_id": id,
         "client_id_issued_at": client.created.seconds(),
         "registration_access_token": token,
@@ -315,25 +322,25 @@ fn record(on: &Context<'_>, id: &str, client: &Client, secret: Option<&str>, tok
         "scope": SCOPE,
     });
     let secret = secret.map(|secret| json!({ "client_secret": secret, "client_secret_expires_at": 0 }));
-    for more in [Some(more), secret].into_iter().flatten() {
-        let (Value::Object(record), Value::Object(more)) = (&mut record, more) else { continue };
-        record.extend(more);
+    for extra in [Some(extra), secret].into_iter().flatten() {
+        let (Value::Object(record), Value::Object(extra)) = (&mut record, extra) else { continue };
+        record.extend(extra);
     }
     record
 }
 
 fn invalid_metadata(problem: &str) -> OAuthError {
-    OAuthError::of("invalid_client_metadata", problem)
+    OAuthError::with_code("invalid_client_metadata", problem)
 }
 
 fn invalid_token(problem: &str) -> OAuthError {
-    OAuthError { status: 401, ..OAuthError::of("invalid_token", problem) }
+    OAuthError { status: 401, ..OAuthError::with_code("invalid_token", problem) }
 }
 
-fn refused(refusal: impl Into<Refusal>) -> Stop<OAuthError> {
+fn to_oauth_error(refusal: impl Into<Refusal>) -> EarlyExit<OAuthError> {
     match refusal.into() {
         Refusal::Invalid(Invalid { field, problem }) if field.ends_with("redirect_uris") => {
-            OAuthError::of("invalid_redirect_uri", &problem).into()
+            OAuthError::with_code("invalid_redirect_uri", &problem).into()
         }
         other => invalid_metadata(&other.to_string()).into(),
     }

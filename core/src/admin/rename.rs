@@ -3,8 +3,8 @@
 
 use serde_json::json;
 
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
-use crate::state::name::form;
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
+use crate::state::name::normalize_name;
 use crate::state::{Alias, AliasOwner, Capability, Claimant, Group, MAX_ALIASES, NameFault, Namespace, Sub, View};
 
 /// Changes the name under which a user is shown and signs in. Former names keep working.
@@ -35,17 +35,17 @@ impl Decision for RenameUser {
         self.user.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let claimed = before.claim_name(Namespace::Users, &self.name, Claimant::Rename(&self.user));
         let name = match claimed {
             Ok(name) | Err(NameFault::Taken(_, name)) => name,
-            Err(NameFault::Collision(_)) => form(&self.name),
+            Err(NameFault::Collision(_)) => normalize_name(&self.name),
             Err(NameFault::Invalid(_)) => String::new(),
         };
         details(before.user_name(&self.user), &name)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, key) = (on.state, self.user.as_str());
         let user = state.user(key).ok_or_else(|| Refusal::not_found("user", key))?;
         rename(on, Namespace::Users, key, Some(user.sub), &self.name)
@@ -62,11 +62,11 @@ impl Decision for RenameGroup {
         self.group.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         details(before.group_name(&self.group), &self.name)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, key, name) = (on.state, self.group.as_str(), self.name.as_str());
         state.get::<Group>(key).ok_or_else(|| Refusal::not_found("group", key))?;
         rename(on, Namespace::Groups, key, None, name)
@@ -74,7 +74,7 @@ impl Decision for RenameGroup {
 }
 
 /// Makes a free name the current one, and releases the owner's aliases that are in conflict with other names.
-fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, typed: &str) -> Decided {
+fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, typed: &str) -> DecisionResult {
     let name = on.state.claim_name(namespace, typed, Claimant::Rename(key)).map_err(Refusal::from)?;
     let known = on.state.aliases_of(namespace, key);
     let number = known.iter().map(|alias| alias.number).max().unwrap_or_default().saturating_add(1);
@@ -86,7 +86,8 @@ fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, t
         return Ok(((), changes));
     }
     check_supported(on.state)?;
-    let others = kept.iter().filter(|alias| alias.name != key && form(&alias.name) != form(&name));
+    let others =
+        kept.iter().filter(|alias| alias.name != key && normalize_name(&alias.name) != normalize_name(&name));
     if name != key && others.count() >= MAX_ALIASES {
         let problem = format!("a user or group can have at most {MAX_ALIASES} new names: reuse a former name");
         return Err(Refusal::invalid("name", problem).into());
@@ -118,6 +119,6 @@ pub(super) fn stored_group<'a>(state: &View, typed: &str, mut stored: impl Itera
     if stored.any(|name| name == typed) { typed } else { state.group_key(typed) }.to_owned()
 }
 
-fn details(former: &str, name: &str) -> Details {
+fn details(former: &str, name: &str) -> AuditDetails {
     [("former_name".to_owned(), json!(former)), ("name".to_owned(), json!(name))].into_iter().collect()
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{Capability, Group, RoleGroups, View};
 
 /// Sets the groups that confer roles on all nodes. An omitted group keeps the value that this node applies.
@@ -27,12 +27,12 @@ impl Decision for SetRoleGroups {
 
     const NAME: &'static str = "set_role_groups";
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let fields = ["admin_group", "helper_group"].into_iter().zip(self.keys(before));
         fields.map(|(field, key)| (field.to_owned(), json!(key))).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, [admin, helper]) = (on.state, self.keys(on.state));
         let differs = |role: usize| {
             let key = [admin, helper][role];

@@ -1,8 +1,10 @@
-//! Ending sessions: one by its id, one of a user's list, or all that a user has.
+//! Revokes sessions: a single session, all sessions of a user, or all sessions in the cluster.
 
-use crate::ask::{self, Change, Context, Decided, Decision, Details, Outcome, Refusal, Revocation, Stop};
 use crate::login::sign_out::{sign_out, sign_out_expiry};
-use crate::oauth::TakeBack;
+use crate::oauth::RevokeConsent;
+use crate::request::{
+    self, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Refusal, Revocation,
+};
 use crate::state::text::check_name;
 use crate::state::{DataKey, EntryId, Profile, View, WriteKind};
 use crate::time::Wall;
@@ -10,13 +12,13 @@ use crate::time::Wall;
 /// Ends one session.
 #[derive(Debug)]
 pub struct EndSession {
-    /// Its id.
+    /// The session ID.
     pub sid: [u8; 16],
     /// When the cookie that was presented expires, if there was one. Other cookies of the session may expire later.
     pub expires: Option<Wall>,
 }
 
-/// Ends one of the sessions that are listed for a user. All others go on.
+/// Ends one session from a user's session list. The others remain valid.
 #[derive(Debug)]
 pub struct EndListedSession {
     /// The login name.
@@ -32,10 +34,10 @@ pub struct EndSessions {
     pub user: String,
 }
 
-/// Ends all sessions and tokens of everybody, and replaces the keys under which they were sealed. Returns the
-/// administrators, because their passwords have to change, too.
+/// Revokes all sessions and tokens in the cluster, and replaces the wrapping keys that encrypted them. Returns the
+/// administrators' names, because their passwords must be changed too.
 #[derive(Debug)]
-pub struct EndEverything;
+pub struct RevokeEverything;
 
 impl Decision for EndSession {
     type Value = ();
@@ -44,8 +46,8 @@ impl Decision for EndSession {
     const NAME: &'static str = "end_session";
 
     /// Identifies a session that is revoked by its ID. A user who signs out presents its cookie instead.
-    fn details(&self, before: &View) -> Details {
-        let mut details = Details::new();
+    fn details(&self, before: &View) -> AuditDetails {
+        let mut details = AuditDetails::new();
         if self.expires.is_none() {
             details.insert("session".to_owned(), format!("{:032x}", u128::from_be_bytes(self.sid)).into());
             details.extend(before.session_owner(self.sid).map(|user| ("user".to_owned(), user.into())));
@@ -57,7 +59,7 @@ impl Decision for EndSession {
         WriteKind::Restriction
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         Ok(((), sign_out(on, self.sid, self.expires).into_iter().collect()))
     }
 }
@@ -77,7 +79,7 @@ impl Decision for EndListedSession {
     }
 
     /// If the session is not listed here, a peer is asked: it may have listed the session a moment ago.
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let entry = EntryId::session(self.sid);
         match on.state.listed_session(&self.user, self.sid, on.now.wall) {
             Some(session) => {
@@ -87,7 +89,7 @@ impl Decision for EndListedSession {
             None if on.state.entries.contains(&entry) => Ok(((), Vec::new())),
             None => {
                 let id = format!("{:032x}", u128::from_be_bytes(self.sid));
-                Err(Stop::Missing(on.state.newer(DataKey::Entry(entry)), Refusal::not_found("session", id)))
+                Err(EarlyExit::Missing(on.state.newer(DataKey::Entry(entry)), Refusal::not_found("session", id)))
             }
         }
     }
@@ -107,13 +109,13 @@ impl Decision for EndSessions {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         check_name("user", &self.user)?;
         Ok(((), Change::revoke(Revocation::User(&self.user), on.state)))
     }
 }
 
-impl Decision for EndEverything {
+impl Decision for RevokeEverything {
     type Value = Vec<String>;
     type Fault = Refusal;
 
@@ -123,7 +125,7 @@ impl Decision for EndEverything {
         WriteKind::Restriction
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Vec<String>> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Vec<String>> {
         let names = on.state.all::<Profile>("").map(|(name, _)| name);
         // A withheld role can take effect later, with the same credentials.
         let group = on.state.admin_group();
@@ -136,12 +138,12 @@ impl Decision for EndEverything {
 }
 
 /// Revokes an app's access to a user's account, as an administrative request that can be refused.
-pub struct EndAppAccess(pub TakeBack);
+pub struct EndAppAccess(pub RevokeConsent);
 
-impl ask::Question for EndAppAccess {
+impl request::Question for EndAppAccess {
     type Answer = Result<(), Refusal>;
 
-    const NAME: &'static str = TakeBack::NAME;
+    const NAME: &'static str = RevokeConsent::NAME;
 
     fn write_kind(&self) -> WriteKind {
         self.0.write_kind()

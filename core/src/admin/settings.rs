@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, MAX_PROVIDERS, Member, SectionName, SectionSettings, SiteLogo, StoredSection, View};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::state::{
+    Capability, CollectionValue, MAX_PROVIDERS, SectionName, SectionSettings, SiteLogo, StoredSection, View,
+};
 
 /// Saves sections, either all of them or none.
 #[derive(Debug)]
@@ -59,19 +61,19 @@ impl Decision for SaveSettings {
         self.updates.iter().map(|update| update.section.to_string()).collect::<Vec<_>>().join(", ")
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let qualified = |update: &SectionUpdate| -> Vec<String> {
             update.changed_keys(before).into_iter().map(|key| format!("{}.{key}", update.section)).collect()
         };
         let keys: Vec<String> = self.updates.iter().flat_map(qualified).collect();
-        let mut details = Details::from_iter([("keys".to_owned(), json!(keys))]);
+        let mut details = AuditDetails::from_iter([("keys".to_owned(), json!(keys))]);
         if self.same_users {
             details.insert("same_users".to_owned(), json!(true));
         }
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let stored = on.state.sections().map(|(name, _)| name);
         let names: BTreeSet<&SectionName> = stored.chain(self.updates.iter().map(|update| &update.section)).collect();
         let is_provider = |name: &SectionName| matches!(name, SectionName::Upstream(_));
@@ -133,7 +135,7 @@ impl SectionUpdate {
         let value = StoredSection {
             settings: self.settings.clone(),
             is_removed: false,
-            removals: removals(state, &self.section),
+            removals: removal_count(state, &self.section),
             original_issuer: self.original_issuer(state),
         };
         Ok(Some(Change::put(self.section.to_string(), &value)?))
@@ -248,7 +250,7 @@ impl Decision for RemoveSettings {
         self.section.to_string()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, section) = (on.state, &self.section);
         let Some(current) = state.section(section) else {
             return match section {
@@ -270,7 +272,7 @@ impl Decision for RemoveSettings {
         let removal = StoredSection {
             settings: SectionSettings { values, ..SectionSettings::default() },
             is_removed: true,
-            removals: removals(state, section).saturating_add(1),
+            removals: removal_count(state, section).saturating_add(1),
             original_issuer: current.provider.as_ref().and_then(|provider| provider.original_issuer.clone()),
         };
         let mut changes = vec![Change::put(section.to_string(), &removal)?];
@@ -288,6 +290,6 @@ impl Decision for RemoveSettings {
 }
 
 /// How often a section has been removed.
-fn removals(state: &View, section: &SectionName) -> u32 {
+fn removal_count(state: &View, section: &SectionName) -> u32 {
     state.stored_sections(section).iter().map(|value| value.removals).max().unwrap_or_default()
 }

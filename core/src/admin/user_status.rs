@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::ask::Refusal;
 use crate::login::PendingInvitation;
-use crate::state::{Capability, Member, Sub, View};
+use crate::request::Refusal;
+use crate::state::{Capability, CollectionValue, Sub, View};
 use crate::time::Wall;
 
 /// A filter for users. All but [`UserStatus::Disabled`] match only enabled users.

@@ -1,21 +1,21 @@
-//! Users: added, changed, disabled, deleted; and those of the users file, which a cluster imports once.
+//! Adds, edits, disables and deletes users, and imports each entry of the users file once.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
-use super::{SetMembership, must_repeat_denials, patched};
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop, Work};
+use super::{SetMembership, apply_patch, must_repeat_denials};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::login::{exposure, foreign_hash};
 use crate::mutants::{self, Mutant};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, Work};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, CellId, Claimant, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
-    ImportedPassword, Member, Membership, Namespace, OffboardingRecord, OffboardingSchedule, Origin, Profile,
-    SentInvitation, Sub, UpstreamIdentity, View, WriteKind, name, status,
+    AppPassword, CellId, Claimant, CollectionValue, Credential, EmailChange, Enrolments, FactorResets,
+    FormerSubjects, Group, ImportedPassword, Membership, Namespace, OffboardingRecord, OffboardingSchedule, Profile,
+    SentInvitation, Sub, UpstreamIdentity, UsersFileMarker, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -27,7 +27,7 @@ pub enum Password {
     Hash(String),
 }
 
-/// Adds a user. One who exists already is left as they are.
+/// Adds a user. An existing user with that name is not modified.
 #[derive(Debug)]
 pub struct AddUser {
     /// The login name as it was typed. Its [form](name::form) is the user's permanent key.
@@ -61,7 +61,7 @@ pub struct UpdateUser {
     pub groups: Option<BTreeSet<String>>,
 }
 
-/// Disables a user, which ends all their sessions, or enables them again, which revives none.
+/// Disables a user and ends all their sessions, or enables the user. Enabling does not restore sessions.
 #[derive(Debug)]
 pub struct SetDisabled {
     /// The login name.
@@ -70,7 +70,7 @@ pub struct SetDisabled {
     pub disabled: bool,
 }
 
-/// Deletes a user. Whoever gets the login name afterwards is another person.
+/// Deletes a user. A later account with the same login name is a different user.
 #[derive(Debug)]
 pub struct DeleteUser {
     /// The login name.
@@ -87,26 +87,26 @@ impl Decision for AddUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Sub> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Sub> {
         self.add(on, Claimant::Administrator)
     }
 }
 
 impl AddUser {
     /// Adds the user, whose names were chosen by this claimant.
-    pub(super) fn add(&self, on: &Context<'_>, by: Claimant<'_>) -> Decided<Sub> {
+    pub(super) fn add(&self, on: &Context<'_>, by: Claimant<'_>) -> DecisionResult<Sub> {
         let login_name = on.state.claim_name(Namespace::Users, &self.name, by).map_err(Refusal::from)?;
-        let mut profile = changed(&Profile::default(), &self.profile)?;
-        let hash = hashed(self.password.as_ref(), &login_name, &profile, on)?;
-        let shown = name::spelled(&self.name);
-        profile.name = profile.name.or_else(|| Some(shown).filter(|shown| *shown != login_name));
+        let mut profile = patch_profile(&Profile::default(), &self.profile)?;
+        let hash = hash_password(self.password.as_ref(), &login_name, &profile, on)?;
+        let display = name::display_form(&self.name);
+        profile.name = profile.name.or_else(|| Some(display).filter(|display| *display != login_name));
         profile.chosen_name = profile.name.clone().filter(|_| by == Claimant::Visitor);
         let sub = if mutants::on(Mutant::SubFromName) {
             Sub::of_file("", &login_name)
         } else {
             Sub::random(*on.crypto.bytes::<16>())
         };
-        let mut changes = person(&login_name, profile, sub, hash, on.now.wall)?;
+        let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
         for group in &self.groups {
             on.state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;
             changes.push(Change::put(Membership::id(&login_name, group), &Membership { sub: Some(sub) })?);
@@ -125,9 +125,9 @@ impl Decision for EditUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.name).ok_or_else(|| not_found(&self.name))?;
-        let mut profile = changed(user.profile, &self.profile)?;
+        let mut profile = patch_profile(user.profile, &self.profile)?;
         if profile != *user.profile {
             profile.sub = Some(user.sub);
         }
@@ -136,7 +136,7 @@ impl Decision for EditUser {
             changes.extend(Change::revoke(Revocation::Mailbox(&self.name), on.state));
         }
         if let Some(password) =
-            hashed(unless_current(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
+            hash_password(unless_current(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
         {
             let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
@@ -167,12 +167,12 @@ impl Decision for UpdateUser {
         self.edit.subject()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let lists = ["groups_added", "groups_removed"].into_iter().zip(self.difference(before));
         lists.filter(|(_, groups)| !groups.is_empty()).map(|(key, groups)| (key.to_owned(), json!(groups))).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let ((), mut changes) = self.edit.judge(on)?;
         for (groups, belongs) in self.difference(on.state).into_iter().zip([true, false]) {
             for group in groups {
@@ -201,7 +201,7 @@ impl Decision for SetDisabled {
         format!("{} {}", if self.disabled { "disable" } else { "enable" }, self.name)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let Some(user) = on.state.user(&self.name) else {
             return Err(not_found(&self.name).into());
         };
@@ -248,7 +248,7 @@ impl Decision for DeleteUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let Some(user) = on.state.user(&self.name) else {
             return Err(not_found(&self.name).into());
         };
@@ -294,18 +294,18 @@ impl Decision for DeleteUser {
     }
 }
 
-/// The changes that add users of the configuration whom this cluster has never had. Users who were changed or deleted since then stay so. All nodes
-/// give such a user the same subject identifier.
-pub fn take_up(state: &View, now: Wall) -> Vec<Change> {
+/// Returns the changes that add the configured users that this cluster has never imported. Later edits and deletions
+/// are preserved. Every node derives the same subject identifier for such a user.
+pub fn import_users_file(state: &View, now: Wall) -> Vec<Change> {
     import_users(state, state.config.users.iter(), now)
 }
 
-/// Like [`take_up`], for a selection of the users file.
+/// Like [`import_users_file`], for a selection of the users file.
 pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a StaticUser>, now: Wall) -> Vec<Change> {
     let mut changes = Vec::new();
     let mut groups = BTreeSet::new();
-    let origin = Origin { policy_defaults: state.defaults_for_first_users() };
-    let is_new = |name: &str| state.get::<Origin>(name).is_none();
+    let origin = UsersFileMarker { policy_defaults: state.defaults_for_first_users() };
+    let is_new = |name: &str| state.get::<UsersFileMarker>(name).is_none();
     for user in users.filter(|user| is_new(&user.name)) {
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
@@ -315,7 +315,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
             }
             let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };
             let sub = Sub::of_file(&state.config.cluster, &user.name);
-            changes.extend(person(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
+            changes.extend(new_user_changes(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
             for group in &user.groups {
                 check_name("group", group)?;
                 let group = state.group_key(group);
@@ -338,31 +338,37 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
     changes
 }
 
-/// A profile after some of its fields were changed. An e-mail address is checked when it is set, and never afterwards:
-/// addresses that are already stored stay. A new address or phone number is unverified, unless `fields` sets the flag.
-pub(super) fn changed(former: &Profile, fields: &Json) -> Result<Profile, Invalid> {
-    let mut profile = Profile { sub: former.sub, ..patched("user", former, fields)? };
-    profile.chosen_name = former.chosen_name.clone().filter(|_| profile.name == former.name);
-    if profile.email != former.email {
+/// Applies a patch to a profile. An email address is validated only when it changes, so stored addresses remain
+/// acceptable. A new address or phone number is unverified unless `fields` sets the flag.
+pub(super) fn patch_profile(previous: &Profile, fields: &Json) -> Result<Profile, Invalid> {
+    let mut profile = Profile { sub: previous.sub, ..apply_patch("user", previous, fields)? };
+    profile.chosen_name = previous.chosen_name.clone().filter(|_| profile.name == previous.name);
+    if profile.email != previous.email {
         profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     }
     let inherits = |flag: &str| fields.get(flag).is_none() && !mutants::on(Mutant::NewAddressStaysVerified);
-    if profile.email != former.email && inherits("email_verified") {
+    if profile.email != previous.email && inherits("email_verified") {
         profile.email_verified = None;
     }
-    if profile.phone_number != former.phone_number && inherits("phone_number_verified") {
+    if profile.phone_number != previous.phone_number && inherits("phone_number_verified") {
         profile.phone_number_verified = None;
     }
     Ok(profile)
 }
 
 /// Whether an edit replaces the email address, removes it or withdraws its verification.
-fn withdraws_address(former: &Profile, profile: &Profile) -> bool {
-    let is_demoted = profile.email_verified != former.email_verified && profile.email_verified != Some(true);
-    former.email.is_some() && (profile.email != former.email || is_demoted)
+fn withdraws_address(previous: &Profile, profile: &Profile) -> bool {
+    let is_demoted = profile.email_verified != previous.email_verified && profile.email_verified != Some(true);
+    previous.email.is_some() && (profile.email != previous.email || is_demoted)
 }
 
-fn person(name: &str, profile: Profile, sub: Sub, hash: Option<String>, now: Wall) -> Result<Vec<Change>, Refusal> {
+fn new_user_changes(
+    name: &str,
+    profile: Profile,
+    sub: Sub,
+    hash: Option<String>,
+    now: Wall,
+) -> Result<Vec<Change>, Refusal> {
     let profile = Profile { sub: Some(sub), ..profile };
     let mut changes = vec![Change::put(name, &profile)?, Change::put(name, &sub)?];
     if let Some(password) = hash {
@@ -377,32 +383,32 @@ fn unless_current<'a>(
     password: Option<&'a Password>,
     user: &str,
     on: &Context<'_>,
-) -> Result<Option<&'a Password>, Stop<Refusal>> {
+) -> Result<Option<&'a Password>, EarlyExit<Refusal>> {
     let current = match on.state.passwords(user)[..] {
         [current] if !current.is_in_directory() => on.state.password_hash(user, current),
         _ => None,
     };
-    // A match of the beginning alone does not show that the password is the same.
+    // If the hash covers only a prefix of the password, a match does not prove that the password is the same.
     let is_truncated =
         |hash: &str, password: &str| foreign_hash::parse(hash).is_ok_and(|hash| hash.truncates(password));
     let is_current = match (password, current) {
         (Some(Password::Hash(hash)), Some(current)) => hash == current,
         (Some(Password::Plain(password)), Some(current)) if !is_truncated(current, password) => {
             let verify = || Work::VerifyPassword { password: password.clone(), hash: current.to_owned() };
-            on.known.verified(current).ok_or_else(|| Stop::Work(verify()))?
+            on.known.verified(current).ok_or_else(|| EarlyExit::Work(verify()))?
         }
         _ => false,
     };
     Ok(password.filter(|_| !is_current))
 }
 
-/// The hash of a new password that the policies allow, or the work that makes it.
-fn hashed(
+/// Checks a new password against the policies and returns its hash, or requests the work that computes it.
+fn hash_password(
     password: Option<&Password>,
     user: &str,
     profile: &Profile,
     on: &Context<'_>,
-) -> Result<Option<String>, Stop<Refusal>> {
+) -> Result<Option<String>, EarlyExit<Refusal>> {
     if let Some(Password::Plain(password)) = password {
         on.state.check_assigned_password(user, profile, password).map_err(Invalid::from)?;
     }
@@ -411,7 +417,7 @@ fn hashed(
         Some(Password::Hash(hash)) => Ok(Some(hash.clone())),
         Some(Password::Plain(password)) => match on.known.hashed() {
             Some(hash) => Ok(Some(hash.to_owned())),
-            None => Err(Stop::Work(Work::HashPassword { password: password.clone() })),
+            None => Err(EarlyExit::Work(Work::HashPassword { password: password.clone() })),
         },
     }
 }

@@ -46,7 +46,7 @@ pub fn standing(view: &View, node: NodeId) -> Standing {
     let roster = &view.roster;
     match () {
         () if roster.has_left(node) => Standing::Left,
-        () if roster.is_out(node) => Standing::PutOut,
+        () if roster.is_removed(node) => Standing::PutOut,
         () if roster.key().is_none() || roster.is_member(node) || view.pinned.contains_key(&node) => Standing::Member,
         () => Standing::Stranger,
     }
@@ -56,9 +56,10 @@ pub fn standing(view: &View, node: NodeId) -> Standing {
 /// once another node is at its address.
 pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
     let said = view.roster.statements().filter(|said| said.word == StatementKind::Remove && said.subject() == node);
-    let Some(since) = said.map(|said| said.made).min().filter(|_| view.roster.is_out(node)) else { return true };
+    let Some(since) = said.map(|said| said.made).min().filter(|_| view.roster.is_removed(node)) else { return true };
     let address = view.nodes.get(&node).map_or("", |record| &record.address);
-    let is_successor = |record: &&Arc<NodeRecord>| *record.address == *address && !view.roster.is_out(record.node);
+    let is_successor =
+        |record: &&Arc<NodeRecord>| *record.address == *address && !view.roster.is_removed(record.node);
     node == view.identity.node
         || now < since.after(LISTED) && !view.nodes.values().any(|record| is_successor(&record))
 }
@@ -89,7 +90,7 @@ pub fn outsider<'a>(view: &'a View, signer: &[u8; 20]) -> Option<&'a Arc<NodeRec
 
 /// Returns true if this pinned peer was not expelled, and the allowlist admits it.
 pub fn may_speak(view: &View, peer: &PinnedPeer) -> bool {
-    if view.roster.is_out(peer.node) {
+    if view.roster.is_removed(peer.node) {
         return false;
     }
     let name = view.nodes.get(&peer.node).map_or("", |record| &record.name);
@@ -117,7 +118,7 @@ pub fn is_allowed(config: &Config, node: NodeId, name: &str, address: &str) -> b
 pub fn may_sign_tokens(view: &View, record: &NodeRecord) -> bool {
     let (roster, is_pinned) = (&view.roster, view.pinned.contains_key(&record.node));
     let (name, address) = if is_pinned { (&*record.name, &*record.address) } else { ("", "") };
-    let belongs = !roster.is_out(record.node)
+    let belongs = !roster.is_removed(record.node)
         && (roster.key().is_none() || is_pinned || roster.is_member(record.node))
         && is_allowed(&view.config, record.node, name, address)
         && !view.nodes.get(&record.node).is_some_and(|current| view.is_outdated(current));

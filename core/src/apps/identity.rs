@@ -43,7 +43,7 @@ impl<'a> AppIdentity<'a> {
     /// The name under which the app knows the group with this key; `None` if `token_groups` hides the group.
     pub fn group_name(view: &'a View, client: &Client, group: &'a str) -> Option<&'a str> {
         let name = view.name_for_app(Some(client), Namespace::Groups, group);
-        (client.hears_of(group) || client.hears_of(name)).then_some(name)
+        (client.may_see_group(group) || client.may_see_group(name)).then_some(name)
     }
 }
 

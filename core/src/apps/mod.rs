@@ -1,5 +1,5 @@
-//! Apps that do not use OpenID Connect: forward auth, LDAP, SAML and MCP servers. This module has what they share, and
-//! each protocol has a folder for its own decisions.
+//! Code shared by apps that do not use OpenID Connect: forward auth, LDAP, SAML and MCP servers. Each protocol's
+//! requests are in its own submodule.
 
 pub mod forward_auth;
 mod identity;
@@ -9,10 +9,10 @@ mod profile;
 pub mod saml;
 
 pub use identity::AppIdentity;
-pub(crate) use profile::{check_auth_method, checked, foreign};
+pub(crate) use profile::{check_auth_method, check_profile, foreign_field_error};
 pub use profile::{has_field, is_foreign_field};
 
-use crate::ask::{Change, Context, Refusal};
+use crate::request::{Change, Context, Refusal};
 use crate::state::{AppProtocol, Client};
 
 /// The profile fields of a protocol, by their JSON names, beyond those that every app has.

@@ -3,8 +3,8 @@
 use serde_json::{Value as Json, json};
 
 use super::protocol_fields;
-use crate::ask::Refusal;
 use crate::fault::Invalid;
+use crate::request::Refusal;
 use crate::state::{AppProtocol, Client, ClientAuthMethod, View};
 
 const AUTH_METHOD: &str = "token_endpoint_auth_method";
@@ -81,7 +81,7 @@ pub fn is_foreign_field(protocol: AppProtocol, field: &str) -> bool {
 }
 
 /// Checks the rules that all protocols share. `known` is the stored app, and `None` for a new one.
-pub(crate) fn checked(view: &View, client: Client, known: Option<&Client>) -> Result<Client, Refusal> {
+pub(crate) fn check_profile(view: &View, client: Client, known: Option<&Client>) -> Result<Client, Refusal> {
     let is_on = |selector: Option<bool>| selector.filter(|is_on| *is_on);
     let mut client = Client { protect: is_on(client.protect), ldap: is_on(client.ldap), ..client };
     client.keycloak_scope_roles.take_if(|roles| roles.is_empty());
@@ -96,7 +96,7 @@ pub(crate) fn checked(view: &View, client: Client, known: Option<&Client>) -> Re
     let defaults = json!(Client::default());
     for (field, value) in profile.as_object().into_iter().flatten() {
         if field != AUTH_METHOD && *value != defaults[field] && is_foreign_field(protocol, field) {
-            return Err(foreign(field, protocol).into());
+            return Err(foreign_field_error(field, protocol).into());
         }
     }
     if known.is_none() {
@@ -132,11 +132,11 @@ pub(crate) fn check_auth_method(client: &Client) -> Result<(), Invalid> {
         AppProtocol::Ldap => client.auth_method == SecretBasic,
         AppProtocol::Mcp => matches!(client.auth_method, None | SecretBasic | SecretPost),
     };
-    if is_suitable { Ok(()) } else { Err(foreign(AUTH_METHOD, client.protocol())) }
+    if is_suitable { Ok(()) } else { Err(foreign_field_error(AUTH_METHOD, client.protocol())) }
 }
 
 /// The error for a field that the protocol does not have.
-pub(crate) fn foreign(field: &str, protocol: AppProtocol) -> Invalid {
+pub(crate) fn foreign_field_error(field: &str, protocol: AppProtocol) -> Invalid {
     let protocol = protocol.name();
     Invalid::new(
         field.to_owned(),

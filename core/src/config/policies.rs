@@ -58,7 +58,7 @@ pub enum TwoFactorScope {
 
 impl Default for Policies {
     fn default() -> Policies {
-        Policies { two_factor_grace_days: 7, ..Policies::LAXEST }
+        Policies { two_factor_grace_days: 7, ..Policies::LEAST_STRICT }
     }
 }
 
@@ -71,7 +71,7 @@ impl Policies {
     pub const MAX_GROUPS: usize = 64;
 
     /// The policies that tighten no others.
-    pub const LAXEST: Policies = Policies {
+    pub const LEAST_STRICT: Policies = Policies {
         two_factor: TwoFactorScope::Off,
         two_factor_groups: BTreeSet::new(),
         two_factor_grace_days: *Policies::GRACE_DAYS.end(),

@@ -21,7 +21,7 @@ pub const MAX_SIBLINGS: usize = 1024;
 /// one list can hold both the causal context and the siblings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Op<V> {
-    /// The name of the op. A context that contains it has seen every earlier op of this author on this key.
+    /// The op's unique ID. A context that contains it has seen every earlier op of this author on this key.
     pub dot: Dot,
     /// The time of the op.
     pub hlc: Hlc,
@@ -51,8 +51,8 @@ pub struct Cell<V> {
 /// The sibling that was written last: the one with the greatest timestamp, then with the greatest dot. A timestamp after `until` comes from a
 /// wrong clock, and counts as zero.
 pub fn latest<'a, V>(siblings: impl IntoIterator<Item = Sibling<&'a V>>, until: Wall) -> Option<Sibling<&'a V>> {
-    let counted = |hlc: Hlc| if hlc.wall() > until { Hlc(0) } else { hlc };
-    siblings.into_iter().max_by_key(|sibling| (counted(sibling.hlc), sibling.dot))
+    let effective = |hlc: Hlc| if hlc.wall() > until { Hlc(0) } else { hlc };
+    siblings.into_iter().max_by_key(|sibling| (effective(sibling.hlc), sibling.dot))
 }
 
 /// The sibling that was written first. A timestamp after `until` counts as the last one.
@@ -81,7 +81,7 @@ impl<V: Clone> Cell<V> {
 
     /// The cell after one more local op, which replaces all siblings. `before` is `None` if the key had no cell.
     pub(super) fn after(before: Option<&Cell<V>>, op: Op<V>) -> Cell<V> {
-        let mut ops: Vec<Op<V>> = before.map_or(&[][..], |cell| &cell.ops).iter().map(Op::replaced).collect();
+        let mut ops: Vec<Op<V>> = before.map_or(&[][..], |cell| &cell.ops).iter().map(Op::superseded).collect();
         match ops.binary_search_by_key(&op.dot.replica, |other| other.dot.replica) {
             Ok(at) => ops[at] = op,
             Err(at) => ops.insert(at, op),
@@ -113,17 +113,18 @@ impl<V: Clone> Cell<V> {
             let a = mine.next_if(|_| order != Ordering::Greater);
             let b = other.next_if(|_| order != Ordering::Less);
             ops.push(match (a, b) {
+                // Both sides have the same op. Its value survives only if neither side has superseded it.
                 (Some(a), Some(b)) if a.dot.seq == b.dot.seq => {
                     if b.value.is_some() {
                         a.clone()
                     } else {
-                        a.replaced()
+                        a.superseded()
                     }
                 }
                 (Some(a), b) if b.is_none_or(|b| b.dot.seq < a.dot.seq) => {
-                    a.unless(seen_there(a.dot) || mutants::on(Mutant::OrderOfArrival) && theirs.is_live())
+                    a.superseded_if(seen_there(a.dot) || mutants::on(Mutant::OrderOfArrival) && theirs.is_live())
                 }
-                (_, Some(b)) => b.unless(seen_here(b.dot)),
+                (_, Some(b)) => b.superseded_if(seen_here(b.dot)),
                 (_, None) => break,
             });
         }
@@ -139,7 +140,7 @@ impl<V: Clone> Cell<V> {
     pub(super) fn without(&self, gone: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
         self.siblings()
             .any(|sibling| gone(sibling.dot))
-            .then(|| Cell { ops: self.ops.iter().map(|op| op.unless(gone(op.dot))).collect() })
+            .then(|| Cell { ops: self.ops.iter().map(|op| op.superseded_if(gone(op.dot))).collect() })
     }
 }
 
@@ -194,11 +195,11 @@ impl<V> Cell<V> {
 }
 
 impl<V: Clone> Op<V> {
-    fn replaced(&self) -> Op<V> {
+    fn superseded(&self) -> Op<V> {
         Op { dot: self.dot, hlc: self.hlc, value: None }
     }
 
-    fn unless(&self, gone: bool) -> Op<V> {
-        if gone { self.replaced() } else { self.clone() }
+    fn superseded_if(&self, gone: bool) -> Op<V> {
+        if gone { self.superseded() } else { self.clone() }
     }
 }

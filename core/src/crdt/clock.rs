@@ -66,7 +66,8 @@ impl HybridClock {
         self.last
     }
 
-    /// Takes note of a timestamp from another replica. The caller leaves out timestamps too far in the future.
+    /// Advances the clock past a timestamp from another replica. The caller must exclude timestamps too far in the
+    /// future.
     pub fn observe(&mut self, seen: Hlc) {
         if !mutants::on(Mutant::ClockNotHybrid) {
             self.last = self.last.max(seen);

@@ -1,5 +1,5 @@
-//! Deltas: everything that a peer lacks, cut from one immutable view, sent in parts and merged as a whole. Nothing
-//! here knows how parts travel.
+//! Deltas: the cells that a peer lacks, computed from one immutable view, sent in parts and merged atomically. This
+//! module is independent of the transport.
 
 use std::ops::Bound;
 
@@ -16,10 +16,10 @@ use crate::mutants::{self, Mutant};
 #[derive(Clone)]
 pub struct Cut<K: Ord + Clone, V: Clone> {
     view: DottedStore<K, V>,
-    choice: Selection<K>,
+    selection: Selection<K>,
     base: VersionVector,
     /// The last key of each part produced so far; `None` for the part that ends the cut.
-    ends: Vec<Option<K>>,
+    part_ends: Vec<Option<K>>,
 }
 
 #[derive(Clone)]
@@ -70,9 +70,9 @@ pub struct Changes<K> {
 
 impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> Cut<K, V> {
-        let shallow = peer.covers(view.floor()) || mutants::on(Mutant::NoFullSync);
-        let choice = if shallow { Selection::Listed(view.uncovered(peer)) } else { Selection::Everything };
-        Cut { view, choice, base: peer.clone(), ends: Vec::new() }
+        let is_incremental = peer.covers(view.floor()) || mutants::on(Mutant::NoFullSync);
+        let selection = if is_incremental { Selection::Listed(view.uncovered(peer)) } else { Selection::Everything };
+        Cut { view, selection, base: peer.clone(), part_ends: Vec::new() }
     }
 
     /// The peer's vector that this delta was cut for. The cut leaves out every op that this vector covers. A receiver
@@ -93,7 +93,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
 
     /// Returns true for a full sync: the peer lacks removals whose cells were dropped, and therefore gets every cell.
     pub fn is_full(&self) -> bool {
-        matches!(self.choice, Selection::Everything)
+        matches!(self.selection, Selection::Everything)
     }
 
     /// Returns true if the peer already has everything in the view.
@@ -103,7 +103,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
 
     /// The number of cells in all parts together.
     pub fn cell_count(&self) -> usize {
-        match &self.choice {
+        match &self.selection {
             Selection::Listed(keys) => keys.len(),
             Selection::Everything => self.view.len(),
         }
@@ -124,7 +124,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
         let mut cells: Vec<(K, Cell<V>)> = Vec::new();
         let mut bytes = 0;
         let mut last = true;
-        for (key, cell) in self.after(self.ends.last().and_then(Option::as_ref)) {
+        for (key, cell) in self.after(self.part_ends.last().and_then(Option::as_ref)) {
             bytes += size(key, cell);
             if !cells.is_empty() && (cells.len() >= max_cells || bytes > max_bytes) {
                 last = false;
@@ -132,15 +132,15 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
             }
             cells.push((key.clone(), cell.clone()));
         }
-        let index = self.ends.len();
-        self.ends.push(if last { None } else { cells.last().map(|(key, _)| key.clone()) });
+        let index = self.part_ends.len();
+        self.part_ends.push(if last { None } else { cells.last().map(|(key, _)| key.clone()) });
         Some(CutPart { index, cells, last })
     }
 
     /// Produces a part again that was produced before.
     pub fn part(&self, index: usize) -> Option<CutPart<K, V>> {
-        let end = self.ends.get(index)?.as_ref();
-        let start = index.checked_sub(1).and_then(|before| self.ends[before].as_ref());
+        let end = self.part_ends.get(index)?.as_ref();
+        let start = index.checked_sub(1).and_then(|before| self.part_ends[before].as_ref());
         let cells = self
             .after(start)
             .take_while(|(key, _)| end.is_none_or(|end| *key <= end))
@@ -151,12 +151,12 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
 
     /// The number of parts produced so far.
     pub fn produced(&self) -> usize {
-        self.ends.len()
+        self.part_ends.len()
     }
 
     /// Returns true if the last part was produced.
     pub fn is_finished(&self) -> bool {
-        matches!(self.ends.last(), Some(None))
+        matches!(self.part_ends.last(), Some(None))
     }
 
     /// The whole cut as one delta, without parts.
@@ -170,7 +170,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     }
 
     fn after<'a>(&'a self, start: Option<&'a K>) -> Box<dyn Iterator<Item = (&'a K, &'a Cell<V>)> + 'a> {
-        match &self.choice {
+        match &self.selection {
             Selection::Listed(keys) => {
                 let from = start.map_or(0, |start| keys.partition_point(|key| key <= start));
                 Box::new(keys[from..].iter().filter_map(|key| Some((key, self.view.get(key)?))))
@@ -194,10 +194,10 @@ impl<K: Ord, V> Delta<K, V> {
         // An honest cut is sorted by key, which already proves that no key is repeated. Only other cuts need the slow
         // check.
         let keys = || self.cells.iter().map(|(key, _)| key);
-        if !keys().is_sorted_by(|before, after| before < after) && repeats(keys().collect()) {
+        if !keys().is_sorted_by(|before, after| before < after) && has_duplicates(keys().collect()) {
             return Err(DeltaFault::RepeatedKey);
         }
-        if repeats(self.cells.iter().flat_map(|(_, cell)| cell.context()).collect()) {
+        if has_duplicates(self.cells.iter().flat_map(|(_, cell)| cell.context()).collect()) {
             return Err(DeltaFault::RepeatedDot);
         }
         Ok(())
@@ -215,7 +215,7 @@ pub(super) fn check_bounds(vector: &VersionVector, floor: &VersionVector) -> Res
     }
 }
 
-fn repeats<T: Ord>(mut items: Vec<T>) -> bool {
+fn has_duplicates<T: Ord>(mut items: Vec<T>) -> bool {
     items.sort_unstable();
     items.windows(2).any(|pair| pair[0] == pair[1])
 }

@@ -77,10 +77,10 @@ impl Sum {
     }
 
     /// The hash of an item and a number.
-    pub(super) fn of(thing: &impl Fingerprint, beside: u64) -> Sum {
+    pub(super) fn of(item: &impl Fingerprint, number: u64) -> Sum {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&beside.to_be_bytes());
-        thing.fingerprint(&mut |bytes| {
+        hasher.update(&number.to_be_bytes());
+        item.fingerprint(&mut |bytes| {
             hasher.update(bytes);
         });
         Sum::from_hash(&hasher)
@@ -112,8 +112,8 @@ impl KeyHash {
         let mut head = [0; HEAD_BYTES];
         head[..32].copy_from_slice(&self.0);
         head[32..48].copy_from_slice(&dot.replica.node.0);
-        for (place, number) in [dot.replica.incarnation.0, dot.seq, hlc.0].into_iter().enumerate() {
-            head[48 + 8 * place..][..8].copy_from_slice(&number.to_be_bytes());
+        for (index, number) in [dot.replica.incarnation.0, dot.seq, hlc.0].into_iter().enumerate() {
+            head[48 + 8 * index..][..8].copy_from_slice(&number.to_be_bytes());
         }
         let mut hasher = blake3::Hasher::new();
         if mutants::on(Mutant::DigestOfKeysAlone) {
@@ -129,16 +129,16 @@ impl KeyHash {
 
 impl Buckets {
     pub(super) fn add(&mut self, key: &KeyHash, sibling: Sum) {
-        self.at(key).add(sibling);
+        self.bucket_mut(key).add(sibling);
         self.root.add(sibling);
     }
 
     pub(super) fn subtract(&mut self, key: &KeyHash, sibling: Sum) {
-        self.at(key).subtract(sibling);
+        self.bucket_mut(key).subtract(sibling);
         self.root.subtract(sibling);
     }
 
-    fn at(&mut self, key: &KeyHash) -> &mut Sum {
+    fn bucket_mut(&mut self, key: &KeyHash) -> &mut Sum {
         &mut Arc::make_mut(&mut self.sums)[usize::from(key.0[0])]
     }
 

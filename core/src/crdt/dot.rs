@@ -28,7 +28,7 @@ pub struct ReplicaId {
     pub incarnation: Incarnation,
 }
 
-/// The name of one op: its author and its sequence number. Authors number their ops from 1 without gaps.
+/// The unique ID of an op: its author and sequence number. Authors number their ops from 1 without gaps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Dot {
     /// The author.
@@ -90,7 +90,7 @@ impl FromStr for NodeId {
         }
         let mut id = [0; 16];
         for (byte, pair) in id.iter_mut().zip(digits.chunks_exact(2)) {
-            *byte = hex(pair[0])? << 4 | hex(pair[1])?;
+            *byte = parse_hex_digit(pair[0])? << 4 | parse_hex_digit(pair[1])?;
         }
         Ok(NodeId(id))
     }
@@ -138,7 +138,7 @@ pub(crate) fn hex_of(id: &[u8; 16]) -> [u8; 32] {
     text
 }
 
-fn hex(digit: u8) -> Result<u8, NodeIdError> {
+fn parse_hex_digit(digit: u8) -> Result<u8, NodeIdError> {
     match digit {
         b'0'..=b'9' => Ok(digit - b'0'),
         b'a'..=b'f' => Ok(digit - b'a' + 10),

@@ -1,7 +1,7 @@
-//! Expiring entries: a replicated map whose entries are never taken back, but expire. Two values of one entry are joined.
+//! A replicated map whose entries expire instead of being deleted. Concurrent values of an entry are joined.
 //!
-//! Each replica purges expired entries by its own clock, and sends no deletions. Whatever expires at or before the *purge mark*
-//! counts as expired for ever, so a clock that steps back revives no entry.
+//! Each replica purges expired entries by its own clock, and sends no deletions. An entry that expires at or before
+//! the *purge mark* stays expired, even if the clock later moves backward.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub const MAX_ARRIVALS_AT_ONCE: usize = 1024;
 /// The most bytes of arrivals that one call returns. The last entry may exceed it.
 pub const MAX_ARRIVAL_BYTES: usize = 128 << 10;
 
-/// The name of an entry.
+/// The key of an entry, which also defines how its values are joined.
 pub trait Entry: Ord + Clone + Fingerprint {
     /// The value that is stored with an entry.
     type Value: Clone + PartialEq + Fingerprint;
@@ -31,7 +31,7 @@ pub trait Entry: Ord + Clone + Fingerprint {
     /// Joins two values of this entry. The join must be commutative, associative and idempotent.
     fn join(&self, one: &Self::Value, other: &Self::Value) -> Self::Value;
 
-    /// About how many bytes the entry takes in a message.
+    /// The approximate size of the entry in a message, in bytes.
     fn size(&self, value: &Self::Value) -> usize;
 }
 
@@ -42,20 +42,20 @@ pub struct Epoch(pub u64);
 /// The entries of one kind that expire within one epoch.
 pub type Span = (u8, Epoch);
 
-/// How far a reader has followed the arrivals of one replica, in one incarnation of it.
+/// A reader's position in a replica's log of arrivals. It is valid only for one incarnation of that replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cursor(pub u64);
 
-/// Entries by name, each with a value and with the moment after which nobody needs it. Cloning is O(1).
+/// A map from keys to values with an expiry time. Cloning is O(1).
 ///
-/// Callers bound how far in the future an expiry may lie.
+/// Callers must limit how far in the future an expiry may be.
 #[derive(Clone, Debug)]
 pub struct ExpiringMap<T: Entry> {
     entries: OrdMap<T, (Wall, T::Value)>,
     epochs: OrdMap<Span, Bucket<T>>,
     arrivals: OrdMap<u64, T>,
     next_arrival: u64,
-    mark: Wall,
+    purge_mark: Wall,
 }
 
 /// The entries of one span, and the sum of their hashes.
@@ -71,10 +71,10 @@ impl<T: Ord> Default for Bucket<T> {
     }
 }
 
-/// A name with its value, as one thing to hash.
-struct Whole<'a, T: Entry>(&'a T, &'a T::Value);
+/// A key and its value, hashed together.
+struct KeyValue<'a, T: Entry>(&'a T, &'a T::Value);
 
-impl<T: Entry> Fingerprint for Whole<'_, T> {
+impl<T: Entry> Fingerprint for KeyValue<'_, T> {
     fn fingerprint(&self, sink: &mut dyn FnMut(&[u8])) {
         self.0.fingerprint(sink);
         self.1.fingerprint(sink);
@@ -96,31 +96,37 @@ impl Epoch {
 impl<T: Entry> ExpiringMap<T> {
     /// An empty map that has purged up to `mark`: the one that was persisted, or [`Wall`] zero.
     pub fn new(mark: Wall) -> ExpiringMap<T> {
-        ExpiringMap { entries: OrdMap::new(), epochs: OrdMap::new(), arrivals: OrdMap::new(), next_arrival: 0, mark }
+        ExpiringMap {
+            entries: OrdMap::new(),
+            epochs: OrdMap::new(),
+            arrivals: OrdMap::new(),
+            next_arrival: 0,
+            purge_mark: mark,
+        }
     }
 
-    /// Adds an entry, or joins it to the one that is held: the later expiry counts. Returns whether anything changed; at or below the
-    /// purge mark nothing does.
-    pub fn insert(&mut self, expiry: Wall, name: T, value: T::Value) -> bool {
+    /// Adds an entry, or joins it with the stored one and keeps the later expiry. Returns whether anything changed.
+    /// An entry that expires at or before the purge mark is ignored.
+    pub fn insert(&mut self, expiry: Wall, key: T, value: T::Value) -> bool {
         if self.is_expired_for_ever(expiry) {
             return false;
         }
-        let (expiry, value) = match self.entries.get(&name) {
+        let (expiry, value) = match self.entries.get(&key) {
             Some((known_expiry, known)) => {
-                let joined = (expiry.max(*known_expiry), name.join(known, &value));
+                let joined = (expiry.max(*known_expiry), key.join(known, &value));
                 if joined == (*known_expiry, known.clone()) {
                     return false;
                 }
-                self.forget(&name);
+                self.remove_existing(&key);
                 joined
             }
             None => (expiry, value),
         };
-        let bucket = self.epochs.entry((name.kind(), Epoch::of(expiry))).or_default();
-        bucket.sum.add(Sum::of(&Whole(&name, &value), expiry.0));
-        bucket.items.insert((expiry, name.clone()));
-        self.entries.insert(name.clone(), (expiry, value));
-        self.arrivals.insert(self.next_arrival, name);
+        let bucket = self.epochs.entry((key.kind(), Epoch::of(expiry))).or_default();
+        bucket.sum.add(Sum::of(&KeyValue(&key, &value), expiry.0));
+        bucket.items.insert((expiry, key.clone()));
+        self.entries.insert(key.clone(), (expiry, value));
+        self.arrivals.insert(self.next_arrival, key);
         self.next_arrival += 1;
         if self.arrivals.len() > MAX_ARRIVALS {
             self.arrivals.remove(&(self.next_arrival - 1 - MAX_ARRIVALS as u64));
@@ -128,31 +134,32 @@ impl<T: Entry> ExpiringMap<T> {
         true
     }
 
-    /// Takes an entry out, as if it had never been here.
-    pub fn remove(&mut self, name: &T) {
-        if self.entries.contains_key(name) {
-            self.forget(name);
+    /// Removes an entry locally. The removal is not replicated.
+    pub fn remove(&mut self, key: &T) {
+        if self.entries.contains_key(key) {
+            self.remove_existing(key);
         }
     }
 
-    /// Whether the entry is held. Callers who know the expiry must also ask [`is_expired_for_ever`](Self::is_expired_for_ever).
-    pub fn contains(&self, name: &T) -> bool {
-        self.entries.contains_key(name)
+    /// Whether the map contains the entry. Callers that know the expiry must also check
+    /// [`is_expired_for_ever`](Self::is_expired_for_ever).
+    pub fn contains(&self, key: &T) -> bool {
+        self.entries.contains_key(key)
     }
 
-    /// The value of an entry that is held.
-    pub fn get(&self, name: &T) -> Option<&T::Value> {
-        self.entries.get(name).map(|(_, value)| value)
+    /// The entry's value, if present.
+    pub fn get(&self, key: &T) -> Option<&T::Value> {
+        self.entries.get(key).map(|(_, value)| value)
     }
 
-    /// The time when the entry expires, if it is held.
-    pub fn expiry(&self, name: &T) -> Option<Wall> {
-        self.entries.get(name).map(|(expiry, _)| *expiry)
+    /// The entry's expiry time, if present.
+    pub fn expiry(&self, key: &T) -> Option<Wall> {
+        self.entries.get(key).map(|(expiry, _)| *expiry)
     }
 
-    /// The entries whose names lie in this range, sorted by name.
-    pub fn range(&self, names: std::ops::RangeInclusive<T>) -> impl Iterator<Item = (&T, Wall)> + '_ {
-        self.entries.range(names).map(|(name, (expiry, _))| (name, *expiry))
+    /// The entries in a range of keys, in key order.
+    pub fn range(&self, keys: std::ops::RangeInclusive<T>) -> impl Iterator<Item = (&T, Wall)> + '_ {
+        self.entries.range(keys).map(|(key, (expiry, _))| (key, *expiry))
     }
 
     /// The entries that expire in an epoch after that of `latest`.
@@ -160,41 +167,41 @@ impl<T: Entry> ExpiringMap<T> {
         let (mut found, mut from) = (Vec::new(), (0, Epoch(0)));
         while let Some(((kind, _), _)) = self.epochs.range(from..).next() {
             let late = self.epochs.range((*kind, Epoch(Epoch::of(latest).0 + 1))..=(*kind, Epoch(u64::MAX)));
-            found.extend(late.flat_map(|(_, bucket)| bucket.items.iter().map(|(_, name)| name.clone())));
+            found.extend(late.flat_map(|(_, bucket)| bucket.items.iter().map(|(_, key)| key.clone())));
             let Some(next) = kind.checked_add(1) else { break };
             from = (next, Epoch(0));
         }
         found
     }
 
-    /// Returns true if an entry with this expiry counts as expired for ever, because the purge mark has reached the expiry.
+    /// Returns true if the purge mark has reached this expiry, so that the entry is expired regardless of the clock.
     pub fn is_expired_for_ever(&self, expiry: Wall) -> bool {
-        expiry <= self.mark
+        expiry <= self.purge_mark
     }
 
     /// The purge mark. It has to survive a restart.
     pub fn mark(&self) -> Wall {
-        self.mark
+        self.purge_mark
     }
 
     /// Lowers the purge mark to `to`. Meant for the time after a wrong clock was corrected: peers may then send back entries that
     /// were purged too early.
     pub fn lower_mark(&mut self, to: Wall) {
-        self.mark = self.mark.min(to);
+        self.purge_mark = self.purge_mark.min(to);
     }
 
-    /// How many entries are held.
+    /// The number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// How many entries of one kind are held.
+    /// The number of entries of one kind.
     pub fn count(&self, kind: u8) -> usize {
         let epochs = self.epochs.range((kind, Epoch(0))..=(kind, Epoch(u64::MAX)));
         epochs.map(|(_, bucket)| bucket.items.len()).sum()
     }
 
-    /// Whether none is held.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
@@ -204,25 +211,25 @@ impl<T: Entry> ExpiringMap<T> {
         self.epochs.values().flat_map(|bucket| self.items(bucket))
     }
 
-    /// Drops what expires at or before `up_to` and raises the mark, which never falls. Returns the names of what was dropped.
+    /// Raises the purge mark to `up_to`, removes the entries that expire at or before it, and returns their keys.
     pub fn purge(&mut self, up_to: Wall) -> Vec<T> {
-        self.mark = self.mark.max(up_to);
+        self.purge_mark = self.purge_mark.max(up_to);
         let slack = if mutants::on(Mutant::RevocationPurgedEarly) { EPOCH_MS } else { 0 };
-        let last = Wall(self.mark.0.saturating_add(slack));
+        let last = Wall(self.purge_mark.0.saturating_add(slack));
         let due =
             self.epochs.iter().filter(|((_, epoch), _)| epoch.start() <= last).flat_map(|(_, bucket)| &bucket.items);
-        let over: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, name)| name.clone()).collect();
-        over.iter().for_each(|name| self.forget(name));
-        over
+        let expired: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, key)| key.clone()).collect();
+        expired.iter().for_each(|key| self.remove_existing(key));
+        expired
     }
 
-    /// Removes an entry that is held from everything but the list of arrivals.
-    fn forget(&mut self, name: &T) {
-        let (expiry, value) = self.entries.remove(name).expect("callers looked whether it is held");
-        let span = (name.kind(), Epoch::of(expiry));
+    /// Removes an existing entry from everything except the log of arrivals.
+    fn remove_existing(&mut self, key: &T) {
+        let (expiry, value) = self.entries.remove(key).expect("callers looked whether it is held");
+        let span = (key.kind(), Epoch::of(expiry));
         let bucket = self.epochs.get_mut(&span).expect("every held entry is in the bucket of its expiry");
-        bucket.sum.subtract(Sum::of(&Whole(name, &value), expiry.0));
-        bucket.items.remove(&(expiry, name.clone()));
+        bucket.sum.subtract(Sum::of(&KeyValue(key, &value), expiry.0));
+        bucket.items.remove(&(expiry, key.clone()));
         if bucket.items.is_empty() {
             self.epochs.remove(&span);
         }
@@ -239,14 +246,14 @@ impl<T: Entry> ExpiringMap<T> {
         let mut next =
             Cursor(cursor.0.max(self.next_arrival.saturating_sub(MAX_ARRIVALS as u64)).min(self.next_arrival));
         let (mut items, mut bytes) = (Vec::new(), 0);
-        for (at, name) in self.arrivals.range(next.0..) {
+        for (at, key) in self.arrivals.range(next.0..) {
             if items.len() == MAX_ARRIVALS_AT_ONCE || bytes >= max_bytes {
                 break;
             }
             next = Cursor(at + 1);
-            if let Some((expiry, value)) = self.entries.get(name) {
-                bytes += name.size(value);
-                items.push((*expiry, name.clone(), value.clone()));
+            if let Some((expiry, value)) = self.entries.get(key) {
+                bytes += key.size(value);
+                items.push((*expiry, key.clone(), value.clone()));
             }
         }
         (items, next)
@@ -259,7 +266,7 @@ impl<T: Entry> ExpiringMap<T> {
 
     /// The digests of all spans that have entries and lie wholly above the purge mark. `known` selects the kinds.
     pub fn epoch_digests(&self, known: impl Fn(u8) -> bool) -> Vec<(Span, Digest)> {
-        let above = self.epochs.iter().filter(|((kind, epoch), _)| epoch.start() > self.mark && known(*kind));
+        let above = self.epochs.iter().filter(|((kind, epoch), _)| epoch.start() > self.purge_mark && known(*kind));
         above.map(|(span, bucket)| (*span, bucket.sum.digest())).collect()
     }
 
@@ -271,7 +278,7 @@ impl<T: Entry> ExpiringMap<T> {
         their_mark: Wall,
         known: impl Fn(u8) -> bool,
     ) -> Vec<Span> {
-        let mark = self.mark.max(their_mark);
+        let mark = self.purge_mark.max(their_mark);
         let ours: BTreeMap<Span, Digest> = self.epoch_digests(&known).into_iter().collect();
         let theirs: BTreeMap<Span, Digest> = theirs.iter().copied().collect();
         let mut spans: Vec<Span> = ours.keys().chain(theirs.keys()).copied().collect();
@@ -287,6 +294,6 @@ impl<T: Entry> ExpiringMap<T> {
     }
 
     fn items<'a>(&'a self, bucket: &'a Bucket<T>) -> impl Iterator<Item = (Wall, &'a T, &'a T::Value)> + 'a {
-        bucket.items.iter().filter_map(|(expiry, name)| Some((*expiry, name, self.get(name)?)))
+        bucket.items.iter().filter_map(|(expiry, key)| Some((*expiry, key, self.get(key)?)))
     }
 }

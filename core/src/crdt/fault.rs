@@ -1,4 +1,4 @@
-//! Errors that a peer or a disk can make in a delta. Each has a stable name, and none carries content.
+//! Validation errors for deltas received from a peer or read from disk. Each has a stable name and contains no data.
 
 use std::fmt;
 

@@ -11,21 +11,26 @@ use super::store::DottedStore;
 use super::vector::VersionVector;
 
 /// A store that is being loaded.
-pub struct Loading<K: Ord + Clone, V: Clone> {
+pub struct StoreLoader<K: Ord + Clone, V: Clone> {
     store: DottedStore<K, V>,
-    order: Filling<(K, Cell<V>)>,
+    order: DenseInsertOrder<(K, Cell<V>)>,
     /// For each replica its ops, with the keys that they changed.
     dots: BTreeMap<ReplicaId, Vec<(u64, K)>>,
-    repeats_a_key: bool,
+    has_duplicate_key: bool,
 }
 
-impl<K: Ord + Clone, V: Clone> Default for Loading<K, V> {
+impl<K: Ord + Clone, V: Clone> Default for StoreLoader<K, V> {
     fn default() -> Self {
-        Loading { store: DottedStore::new(), order: Filling::default(), dots: BTreeMap::new(), repeats_a_key: false }
+        StoreLoader {
+            store: DottedStore::new(),
+            order: DenseInsertOrder::default(),
+            dots: BTreeMap::new(),
+            has_duplicate_key: false,
+        }
     }
 }
 
-impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
+impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
     /// Adds one cell. Cells that come sorted by key take the least memory.
     pub fn take(&mut self, key: K, cell: Cell<V>) {
         for dot in cell.context() {
@@ -37,12 +42,12 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
     }
 
     fn insert(&mut self, key: K, cell: Cell<V>) {
-        self.repeats_a_key |= !self.store.restore(key, cell);
+        self.has_duplicate_key |= !self.store.restore(key, cell);
     }
 
-    /// How many cells it took.
+    /// The number of cells added so far.
     pub fn len(&self) -> usize {
-        self.store.len() + self.order.late.len()
+        self.store.len() + self.order.deferred.len()
     }
 
     /// Returns true if no cell was added yet.
@@ -50,10 +55,10 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
         self.len() == 0
     }
 
-    /// The store with all these cells.
+    /// Validates the cells and builds the store.
     ///
     /// # Errors
-    /// If no store could have held them beside this vector and this floor.
+    /// Fails if a key or dot is repeated, or if the cells, vector and floor are inconsistent.
     pub fn finish(
         mut self,
         vector: VersionVector,
@@ -66,10 +71,10 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
             }
         }
         check_bounds(&vector, &floor)?;
-        while let Some((key, cell)) = self.order.late.pop_front() {
+        while let Some((key, cell)) = self.order.deferred.pop_front() {
             self.insert(key, cell);
         }
-        if self.repeats_a_key {
+        if self.has_duplicate_key {
             return Err(DeltaFault::RepeatedKey);
         }
         let mut store = self.store;
@@ -81,55 +86,55 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
             if dots.windows(2).any(|pair| pair[0].0 == pair[1].0) {
                 return Err(DeltaFault::RepeatedDot);
             }
-            store.restore_index(replica, Filling::of(dots));
+            store.restore_index(replica, DenseInsertOrder::reorder(dots));
         }
         store.restore_vector(&vector, &floor);
         Ok(store)
     }
 }
 
-impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> FromIterator<(K, Cell<V>)> for Loading<K, V> {
-    fn from_iter<T: IntoIterator<Item = (K, Cell<V>)>>(cells: T) -> Loading<K, V> {
-        let mut loading = Loading::default();
-        cells.into_iter().for_each(|(key, cell)| loading.take(key, cell));
-        loading
+impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> FromIterator<(K, Cell<V>)> for StoreLoader<K, V> {
+    fn from_iter<T: IntoIterator<Item = (K, Cell<V>)>>(cells: T) -> StoreLoader<K, V> {
+        let mut loader = StoreLoader::default();
+        cells.into_iter().for_each(|(key, cell)| loader.take(key, cell));
+        loader
     }
 }
 
 /// Reorders sorted items so that inserting them fills the leaves of a B-tree. In sorted order, each full leaf is split, and its first half
 /// never grows again. So every other item is held back until its leaf has been split.
-struct Filling<T> {
-    late: VecDeque<T>,
-    is_late: bool,
+struct DenseInsertOrder<T> {
+    deferred: VecDeque<T>,
+    defer_next: bool,
 }
 
-impl<T> Default for Filling<T> {
+impl<T> Default for DenseInsertOrder<T> {
     fn default() -> Self {
-        Filling { late: VecDeque::new(), is_late: false }
+        DenseInsertOrder { deferred: VecDeque::new(), defer_next: false }
     }
 }
 
-impl<T> Filling<T> {
+impl<T> DenseInsertOrder<T> {
     /// How many items are held back: more than a leaf of [`imbl::OrdMap`] holds.
-    const BEHIND: usize = 24;
+    const MAX_DEFERRED: usize = 24;
 
     /// Takes the next item in sorted order, and returns the item to insert now, if any.
-    fn next(&mut self, thing: T) -> Option<T> {
-        self.is_late = !self.is_late;
-        if self.is_late {
-            return Some(thing);
+    fn next(&mut self, item: T) -> Option<T> {
+        self.defer_next = !self.defer_next;
+        if self.defer_next {
+            return Some(item);
         }
-        self.late.push_back(thing);
-        if self.late.len() > Self::BEHIND { self.late.pop_front() } else { None }
+        self.deferred.push_back(item);
+        if self.deferred.len() > Self::MAX_DEFERRED { self.deferred.pop_front() } else { None }
     }
 
     /// All items of a sorted list, in the order in which to insert them.
-    fn of(sorted: Vec<T>) -> impl Iterator<Item = T> {
-        let (mut order, mut sorted) = (Filling::default(), sorted.into_iter());
+    fn reorder(sorted: Vec<T>) -> impl Iterator<Item = T> {
+        let (mut order, mut sorted) = (DenseInsertOrder::default(), sorted.into_iter());
         std::iter::from_fn(move || {
             loop {
-                let Some(thing) = sorted.next() else { return order.late.pop_front() };
-                if let Some(next) = order.next(thing) {
+                let Some(item) = sorted.next() else { return order.deferred.pop_front() };
+                if let Some(next) = order.next(item) {
                     return Some(next);
                 }
             }
@@ -139,12 +144,12 @@ impl<T> Filling<T> {
 
 /// Computes the digest and the context of a store from its cells, without keeping the cells.
 #[derive(Default)]
-pub struct Tally {
+pub struct DigestBuilder {
     digest: Buckets,
     context: VersionVector,
 }
 
-impl Tally {
+impl DigestBuilder {
     /// Adds one cell.
     pub fn add<K: Fingerprint, V: Fingerprint>(&mut self, key: &K, cell: &Cell<V>) {
         let hash = KeyHash::of(key);

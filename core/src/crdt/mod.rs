@@ -26,6 +26,10 @@ pub use expiring::{
     Cursor, EPOCH_MS, Entry, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
 };
 pub use fault::DeltaFault;
-pub use load::{Loading, Tally};
+pub use load::{DigestBuilder, StoreLoader};
 pub use store::DottedStore;
 pub use vector::VersionVector;
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DigestBuilder as Tally, StoreLoader as Loading};

@@ -154,7 +154,7 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// Restores a cell from disk, without its dots. Returns false if the key already had a cell.
     pub(super) fn restore(&mut self, key: K, cell: Cell<V>) -> bool {
-        self.count_in(&KeyHash::of(&key), &cell, |_| true);
+        self.add_to_digest(&KeyHash::of(&key), &cell, |_| true);
         if !cell.is_live() {
             self.empty.insert((cell.touched(), key.clone()));
         }
@@ -171,8 +171,8 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         self.raise(vector, Some(floor));
     }
 
-    /// Adds those siblings of a cell to the digest that are new.
-    fn count_in(&mut self, hash: &KeyHash, cell: &Cell<V>, is_new: impl Fn(Dot) -> bool) {
+    /// Adds a cell's new siblings to the digest.
+    fn add_to_digest(&mut self, hash: &KeyHash, cell: &Cell<V>, is_new: impl Fn(Dot) -> bool) {
         cell.siblings().filter(|new| is_new(new.dot)).for_each(|new| self.digest.add(hash, hash.sibling(new)));
     }
 
@@ -215,11 +215,13 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         delta.validate()?;
         let mut changes = Changes::default();
         if delta.full && !mutants::on(Mutant::VectorHeldBack) {
-            self.let_go(&delta, &mut changes);
+            self.apply_implied_removals(&delta, &mut changes);
         }
         for (key, theirs) in delta.cells {
             self.merge_cell(key, &theirs, &delta.vector, &mut changes);
         }
+        // Raise the vector last. Otherwise `merge_cell` would treat the delta's new values as already seen and
+        // removed.
         changes.advanced = self.raise(&delta.vector, delta.full.then_some(&delta.floor));
         for key in &changes.put {
             let covered = self.cells.get(key).is_some_and(|cell| cell.is_covered_by(&self.vector));
@@ -231,7 +233,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// Applies the removals that a full delta implies. Such a delta has all cells of its sender, so an op that the
     /// sender has seen and does not send was removed. Keys that the delta carries are left to `merge_cell`, which
     /// follows the same rule.
-    fn let_go(&mut self, delta: &Delta<K, V>, changes: &mut Changes<K>) {
+    fn apply_implied_removals(&mut self, delta: &Delta<K, V>, changes: &mut Changes<K>) {
         let carried: BTreeSet<&K> = delta.cells.iter().map(|(key, _)| key).collect();
         let seen = |dot| delta.vector.knows(dot) || mutants::on(Mutant::FullSyncDeletesByAbsence);
         let gone: Vec<_> = self
@@ -293,7 +295,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
             }
         }
         let had = |dot: Dot| before.as_ref().is_some_and(|before| before.sibling(dot).is_some());
-        self.count_in(&hash, &after, |dot| !had(dot));
+        self.add_to_digest(&hash, &after, |dot| !had(dot));
         if !after.is_live() {
             self.empty.insert((after.touched(), key.clone()));
         }

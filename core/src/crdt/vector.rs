@@ -15,7 +15,7 @@ use super::dot::{Dot, MAX_SEQ, NodeId, ReplicaId};
 /// Vectors are compared far more often than they grow. So the entries lie in one array, sorted by author.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionVector {
-    marks: Arc<Vec<(ReplicaId, u64)>>,
+    entries: Arc<Vec<(ReplicaId, u64)>>,
 }
 
 impl VersionVector {
@@ -26,14 +26,14 @@ impl VersionVector {
 
     /// The sequence number of one author, or 0 if no op of that author was seen.
     pub fn get(&self, replica: ReplicaId) -> u64 {
-        match self.place(replica) {
-            Ok(at) => self.marks[at].1,
-            Err(next) => self.marks.get(next).map_or(0, |mark| closed_by(mark, replica)),
+        match self.position(replica) {
+            Ok(at) => self.entries[at].1,
+            Err(next) => self.entries.get(next).map_or(0, |entry| closed_by(entry, replica)),
         }
     }
 
-    fn place(&self, replica: ReplicaId) -> Result<usize, usize> {
-        self.marks.binary_search_by(|(known, _)| known.cmp(&replica))
+    fn position(&self, replica: ReplicaId) -> Result<usize, usize> {
+        self.entries.binary_search_by(|(known, _)| known.cmp(&replica))
     }
 
     /// Returns true if this vector covers the op.
@@ -43,7 +43,7 @@ impl VersionVector {
 
     /// Returns true if this vector covers every op that `other` covers.
     pub fn covers(&self, other: &VersionVector) -> bool {
-        Arc::ptr_eq(&self.marks, &other.marks) || other.beside(self).all(|(_, seq, ours)| ours >= seq)
+        Arc::ptr_eq(&self.entries, &other.entries) || other.zip_with(self).all(|(_, seq, ours)| ours >= seq)
     }
 
     /// Takes the greater sequence number for each author.
@@ -55,13 +55,13 @@ impl VersionVector {
             *self = other.clone();
             return;
         }
-        self.marks = Arc::new(joined(&self.marks, &other.marks));
+        self.entries = Arc::new(merge_sorted(&self.entries, &other.entries));
     }
 
     /// Takes the lesser sequence number for each author, so that only ops covered by both remain.
     pub fn meet(&mut self, other: &VersionVector) {
         if !other.covers(self) {
-            *self = self.beside(other).map(|(replica, ours, theirs)| (replica, ours.min(theirs))).collect();
+            *self = self.zip_with(other).map(|(replica, ours, theirs)| (replica, ours.min(theirs))).collect();
         }
     }
 
@@ -70,49 +70,49 @@ impl VersionVector {
         if seq <= self.get(replica) {
             return;
         }
-        match self.place(replica) {
-            Ok(at) => Arc::make_mut(&mut self.marks)[at].1 = seq,
-            Err(at) => Arc::make_mut(&mut self.marks).insert(at, (replica, seq)),
+        match self.position(replica) {
+            Ok(at) => Arc::make_mut(&mut self.entries)[at].1 = seq,
+            Err(at) => Arc::make_mut(&mut self.entries).insert(at, (replica, seq)),
         }
         if seq == MAX_SEQ {
-            drop_closed(Arc::make_mut(&mut self.marks));
+            drop_closed(Arc::make_mut(&mut self.entries));
         }
     }
 
     /// The incarnations of one node that have an entry, from the earliest on.
     pub fn incarnations(&self, node: NodeId) -> impl Iterator<Item = ReplicaId> + '_ {
-        let first = self.marks.partition_point(|(known, _)| known.node < node);
-        self.marks[first..].iter().map(|(replica, _)| *replica).take_while(move |replica| replica.node == node)
+        let first = self.entries.partition_point(|(known, _)| known.node < node);
+        self.entries[first..].iter().map(|(replica, _)| *replica).take_while(move |replica| replica.node == node)
     }
 
     /// The entries, sorted by author.
     pub fn iter(&self) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
-        self.marks.iter().copied()
+        self.entries.iter().copied()
     }
 
     /// The number of authors with an entry.
     pub fn len(&self) -> usize {
-        self.marks.len()
+        self.entries.len()
     }
 
     /// Returns true if the vector covers no op.
     pub fn is_empty(&self) -> bool {
-        self.marks.is_empty()
+        self.entries.is_empty()
     }
 
     /// The entries that are greater than those of `base`. Joined to `base`, they cover this vector.
     pub fn changes_since(&self, base: &VersionVector) -> Vec<(ReplicaId, u64)> {
-        if Arc::ptr_eq(&self.marks, &base.marks) {
+        if Arc::ptr_eq(&self.entries, &base.entries) {
             return Vec::new();
         }
-        self.beside(base).filter(|(_, seq, base)| seq > base).map(|(replica, seq, _)| (replica, seq)).collect()
+        self.zip_with(base).filter(|(_, seq, base)| seq > base).map(|(replica, seq, _)| (replica, seq)).collect()
     }
 
     /// Each entry of this vector with the other vector's sequence number for the same author. Takes one walk through
     /// both.
-    fn beside<'a>(&'a self, other: &'a VersionVector) -> impl Iterator<Item = (ReplicaId, u64, u64)> + 'a {
-        let mut others = &other.marks[..];
-        self.marks.iter().map(move |(replica, seq)| {
+    fn zip_with<'a>(&'a self, other: &'a VersionVector) -> impl Iterator<Item = (ReplicaId, u64, u64)> + 'a {
+        let mut others = &other.entries[..];
+        self.entries.iter().map(move |(replica, seq)| {
             while let Some(((known, theirs), rest)) = others.split_first() {
                 match known.cmp(replica) {
                     Ordering::Less => others = rest,
@@ -131,9 +131,9 @@ fn closed_by((next, seq): &(ReplicaId, u64), replica: ReplicaId) -> u64 {
 }
 
 /// Drops the entries of closed incarnations from a sorted list.
-fn drop_closed(marks: &mut Vec<(ReplicaId, u64)>) {
+fn drop_closed(entries: &mut Vec<(ReplicaId, u64)>) {
     let mut closed: Vec<ReplicaId> =
-        marks.iter().filter(|(_, seq)| *seq == MAX_SEQ).map(|(replica, _)| *replica).collect();
+        entries.iter().filter(|(_, seq)| *seq == MAX_SEQ).map(|(replica, _)| *replica).collect();
     closed.dedup_by(|later, earlier| {
         let same = later.node == earlier.node;
         if same {
@@ -146,13 +146,13 @@ fn drop_closed(marks: &mut Vec<(ReplicaId, u64)>) {
             let at = closed.binary_search_by_key(&replica.node, |last| last.node).ok()?;
             Some(closed[at])
         };
-        marks.retain(|(replica, _)| last(replica).is_none_or(|last| *replica >= last));
+        entries.retain(|(replica, _)| last(replica).is_none_or(|last| *replica >= last));
     }
 }
 
 /// Merges two sorted lists. Each author keeps the greater sequence number.
-fn joined(one: &[(ReplicaId, u64)], other: &[(ReplicaId, u64)]) -> Vec<(ReplicaId, u64)> {
-    let mut marks = Vec::with_capacity(one.len().max(other.len()));
+fn merge_sorted(one: &[(ReplicaId, u64)], other: &[(ReplicaId, u64)]) -> Vec<(ReplicaId, u64)> {
+    let mut entries = Vec::with_capacity(one.len().max(other.len()));
     let (mut one, mut other) = (one.iter().peekable(), other.iter().peekable());
     loop {
         let next = match (one.peek(), other.peek()) {
@@ -164,36 +164,37 @@ fn joined(one: &[(ReplicaId, u64)], other: &[(ReplicaId, u64)]) -> Vec<(ReplicaI
             (Some(_), None) => one.next().copied(),
             (None, _) => other.next().copied(),
         };
-        let Some(mark) = next else {
-            drop_closed(&mut marks);
-            return marks;
+        let Some(entry) = next else {
+            drop_closed(&mut entries);
+            return entries;
         };
-        marks.push(mark);
+        entries.push(entry);
     }
 }
 
 impl FromIterator<(ReplicaId, u64)> for VersionVector {
     /// An author that occurs more than once keeps the greatest sequence number.
-    fn from_iter<I: IntoIterator<Item = (ReplicaId, u64)>>(marks: I) -> VersionVector {
-        let mut marks: Vec<_> = marks.into_iter().filter(|(_, seq)| *seq > 0).collect();
-        if !marks.is_sorted_by(|before, after| before.0 < after.0) {
-            marks.sort_unstable_by(|one, other| other.cmp(one));
-            marks.dedup_by_key(|(replica, _)| *replica);
-            marks.reverse();
+    fn from_iter<I: IntoIterator<Item = (ReplicaId, u64)>>(entries: I) -> VersionVector {
+        let mut entries: Vec<_> = entries.into_iter().filter(|(_, seq)| *seq > 0).collect();
+        if !entries.is_sorted_by(|before, after| before.0 < after.0) {
+            // Sort in descending order, so that deduplication keeps each author's greatest sequence number.
+            entries.sort_unstable_by(|one, other| other.cmp(one));
+            entries.dedup_by_key(|(replica, _)| *replica);
+            entries.reverse();
         }
-        drop_closed(&mut marks);
-        VersionVector { marks: Arc::new(marks) }
+        drop_closed(&mut entries);
+        VersionVector { entries: Arc::new(entries) }
     }
 }
 
 impl Extend<(ReplicaId, u64)> for VersionVector {
     /// Inserts the first few entries one by one and joins the rest at once, because each insertion moves all later
     /// entries.
-    fn extend<I: IntoIterator<Item = (ReplicaId, u64)>>(&mut self, marks: I) {
-        const FEW: usize = 16;
-        let mut marks = marks.into_iter();
-        marks.by_ref().take(FEW).for_each(|(replica, seq)| self.raise(replica, seq));
-        let rest: VersionVector = marks.collect();
+    fn extend<I: IntoIterator<Item = (ReplicaId, u64)>>(&mut self, entries: I) {
+        const MAX_SINGLE_INSERTS: usize = 16;
+        let mut entries = entries.into_iter();
+        entries.by_ref().take(MAX_SINGLE_INSERTS).for_each(|(replica, seq)| self.raise(replica, seq));
+        let rest: VersionVector = entries.collect();
         if !rest.is_empty() {
             self.join(&rest);
         }

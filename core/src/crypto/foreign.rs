@@ -1,9 +1,8 @@
-//! Keys of others: of clients that sign their assertions and requests, and of other issuers. This server only verifies
-//! signatures with these keys.
+//! Third-party public keys, used to verify the signatures of clients and other issuers.
 
 use super::{Crypto, PublicPoint, Signature, normalize_s};
 
-/// A public key of somebody else, for one algorithm.
+/// A third party's public key, bound to one algorithm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ForeignKey {
     /// ECDSA with P-256 and SHA-256.
@@ -16,7 +15,7 @@ pub enum ForeignKey {
     EdDsa([u8; 32]),
 }
 
-/// A public key of RSA. Both numbers are big-endian, without leading zeros.
+/// An RSA public key. Both numbers are big-endian, without leading zeros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RsaPublicKey {
     /// The modulus.
@@ -26,8 +25,7 @@ pub struct RsaPublicKey {
 }
 
 impl Crypto {
-    /// Whether a message was signed with this key. ECDSA signatures of others need not be in the low-S form, which this cluster's own signatures
-    /// have.
+    /// Verifies a third party's signature. Unlike this cluster's own ECDSA signatures, it need not be in low-S form.
     pub fn is_signed_by(&self, key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool {
         let ForeignKey::Es256(point) = key else { return self.jws.is_signed_by(key, message, signature) };
         let signature = Signature::try_from(signature).ok().and_then(|signature| normalize_s(&signature));

@@ -1,7 +1,8 @@
-//! The algorithms of JSON Web Signatures (RFC 7515) that this cluster signs with. ES256 signs everything that its own nodes read back.
-//! The others are for clients, which verify ID tokens, signed userinfo and logout tokens by themselves and may know no ES256.
+//! The JWS (RFC 7515) algorithms and keys with which this cluster signs. Everything that nodes verify themselves uses
+//! ES256. The other algorithms are for ID tokens, signed userinfo and logout tokens, because some clients do not
+//! support ES256.
 //!
-//! A key belongs to one algorithm for ever, and verifies nothing that names another one.
+//! Each key is bound to one algorithm, and never verifies a token that names another.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,13 +11,13 @@ use zeroize::Zeroizing;
 
 use super::{Crypto, ForeignKey, PublicPoint, Signature, SigningKey, VerifyingKey};
 
-/// Bytes of the modulus of an RSA key: 2048 bits at least, 4096 at most.
+/// The allowed length of an RSA modulus: 2048 to 4096 bits.
 const RSA_MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=512;
 
-/// Bytes of a public key of ML-DSA-44.
+/// The length of an ML-DSA-44 public key.
 const ML_DSA_44_KEY_BYTES: usize = 1312;
 
-/// An algorithm of JWS.
+/// A JWS signature algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum JwsAlgorithm {
     /// ECDSA with P-256 and SHA-256 (RFC 7518, section 3.4). Each node has such a key.
@@ -25,7 +26,7 @@ pub enum JwsAlgorithm {
     Rs256,
     /// Ed25519 (RFC 8037, section 3.1).
     EdDsa,
-    /// ML-DSA-44 (RFC 9964), which quantum computers do not forge.
+    /// ML-DSA-44 (RFC 9964), a post-quantum signature algorithm.
     MlDsa44,
 }
 
@@ -47,34 +48,33 @@ pub enum JwsPublicKey {
 pub enum JwsPrivateKey {
     /// An ES256 key, which also signs access tokens and sealed values.
     Es256(Arc<dyn SigningKey>),
-    /// A key of another algorithm, which signs what clients verify, and nothing else.
+    /// A key for another algorithm, used only for tokens that clients verify.
     Further(Arc<dyn JwsSigning>),
 }
 
 /// The public half of a signing key, parsed.
 #[derive(Clone)]
 pub enum JwsVerifier {
-    /// Of an ES256 key.
+    /// The verifier for an ES256 key.
     Es256(Arc<dyn VerifyingKey>),
     /// The verifier for a key of an algorithm other than ES256.
     Further(Arc<dyn JwsVerifying>),
 }
 
-/// Makes and parses keys of the algorithms beyond ES256. An implementation may lack any of them.
+/// Generates and parses keys for algorithms other than ES256. An implementation need not support all of them.
 pub trait JwsKeys: Send + Sync {
-    /// A new private key, in the encoding that [`JwsKeys::signing_key`] reads. The call returns at once. A key that
-    /// takes long to make is made in the background: until it is ready the result is `None`, and the caller asks again
-    /// later.
+    /// Generates a private key in the encoding that [`JwsKeys::signing_key`] reads. This never blocks: slow
+    /// generation runs in the background, and the result is `None` until the key is ready, so the caller must retry.
     fn generate(&self, algorithm: JwsAlgorithm, random: &dyn super::Random) -> Option<Zeroizing<Vec<u8>>>;
-    /// Parses a private key, or returns `None` if it is none of this algorithm.
+    /// Parses a private key, or returns `None` if it is not valid for this algorithm.
     fn signing_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<Arc<dyn JwsSigning>>;
-    /// Parses a public key, or returns `None` if it is no valid one.
+    /// Parses a public key, or returns `None` if it is invalid.
     fn verifying_key(&self, public: &JwsPublicKey) -> Option<Arc<dyn JwsVerifying>>;
-    /// Whether the owner of a key of another algorithm than ES256 signed this message.
+    /// Verifies a third party's signature with an algorithm other than ES256.
     fn is_signed_by(&self, key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool;
 }
 
-/// A parsed private key of an algorithm beyond ES256.
+/// A parsed private key for an algorithm other than ES256.
 pub trait JwsSigning: Send + Sync {
     /// Signs a message. With RSA this takes most of a millisecond.
     fn sign(&self, message: &[u8]) -> Vec<u8>;
@@ -82,21 +82,21 @@ pub trait JwsSigning: Send + Sync {
     fn public(&self) -> JwsPublicKey;
 }
 
-/// A parsed public key of an algorithm beyond ES256.
+/// A parsed public key for an algorithm other than ES256.
 pub trait JwsVerifying: Send + Sync {
     /// Returns true if `signature` is valid for `message`.
     fn verify(&self, message: &[u8], signature: &[u8]) -> bool;
 }
 
-/// An implementation that has no algorithm beyond ES256.
-pub struct Es256Alone;
+/// A [`JwsKeys`] implementation that supports no additional algorithm.
+pub struct Es256Only;
 
 impl JwsAlgorithm {
-    /// All of them, ES256 first.
+    /// All supported algorithms, starting with ES256.
     pub const ALL: [JwsAlgorithm; 4] =
         [JwsAlgorithm::Es256, JwsAlgorithm::Rs256, JwsAlgorithm::EdDsa, JwsAlgorithm::MlDsa44];
 
-    /// The algorithms beside ES256. A node has keys for them only if its configuration names them.
+    /// The algorithms other than ES256. A node has keys for them only if they are configured.
     pub const FURTHER: [JwsAlgorithm; 3] = [JwsAlgorithm::Rs256, JwsAlgorithm::EdDsa, JwsAlgorithm::MlDsa44];
 
     /// The algorithm's registered name: the value of `alg`.
@@ -114,7 +114,7 @@ impl JwsAlgorithm {
         JwsAlgorithm::ALL.into_iter().find(|algorithm| algorithm.name() == name)
     }
 
-    /// Returns true if a signature takes so long that only a few may be made at one time.
+    /// Returns true if signing is slow enough that concurrent signatures must be limited.
     pub fn is_slow(self) -> bool {
         match self {
             JwsAlgorithm::Rs256 => true,
@@ -144,7 +144,7 @@ impl JwsPublicKey {
         }
     }
 
-    /// The key with these bytes, or `None` if their number is wrong.
+    /// Parses a raw public key. Returns `None` if its length is wrong, or if an RSA modulus has a leading zero.
     pub fn from_bytes(algorithm: JwsAlgorithm, bytes: &[u8]) -> Option<JwsPublicKey> {
         match algorithm {
             JwsAlgorithm::Es256 => bytes.try_into().ok().map(JwsPublicKey::Es256),
@@ -190,7 +190,7 @@ impl JwsVerifier {
     }
 }
 
-impl JwsKeys for Es256Alone {
+impl JwsKeys for Es256Only {
     fn generate(&self, _: JwsAlgorithm, _: &dyn super::Random) -> Option<Zeroizing<Vec<u8>>> {
         None
     }
@@ -209,8 +209,8 @@ impl JwsKeys for Es256Alone {
 }
 
 impl Crypto {
-    /// Generates a signing key and returns it with its stored form, or `None` while one is being made or if there are none of this
-    /// algorithm here.
+    /// Generates a signing key, and returns it with its serialized form. Returns `None` while generation is in
+    /// progress, or if the algorithm is unsupported.
     pub fn generate_jws_key(&self, algorithm: JwsAlgorithm) -> Option<(Zeroizing<Vec<u8>>, JwsPrivateKey)> {
         match algorithm {
             JwsAlgorithm::Es256 => {
@@ -225,7 +225,7 @@ impl Crypto {
         }
     }
 
-    /// The signing key with this stored form, or `None` if it is none of this algorithm.
+    /// Parses a serialized signing key, or returns `None` if it is not valid for this algorithm.
     pub fn jws_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<JwsPrivateKey> {
         match algorithm {
             JwsAlgorithm::Es256 => self.ecdsa.signing_key(private.try_into().ok()?).map(JwsPrivateKey::Es256),

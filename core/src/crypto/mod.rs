@@ -15,9 +15,7 @@ pub mod keys;
 pub mod soft;
 
 pub use foreign::{ForeignKey, RsaPublicKey};
-pub use jws::{
-    Es256Alone, JwsAlgorithm, JwsKeys, JwsPrivateKey, JwsPublicKey, JwsSigning, JwsVerifier, JwsVerifying,
-};
+pub use jws::{Es256Only, JwsAlgorithm, JwsKeys, JwsPrivateKey, JwsPublicKey, JwsSigning, JwsVerifier, JwsVerifying};
 pub use keys::{
     KeyId, hkdf32, is_low_s, kem_key_id, ml_kem_from_spki_der, node_id, normalize_s, p256_from_spki_der,
     signature_from_der, signature_to_der, spki_der_ml_kem, spki_der_p256, subject_key_id,
@@ -132,3 +130,7 @@ impl fmt::Debug for Crypto {
         f.write_str("Crypto")
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::Es256Only as Es256Alone;

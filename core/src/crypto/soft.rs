@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use super::keys::{is_low_s, normalize_s};
 use super::{
-    Aead, Crypto, DecapsulationKey, Ecdsa, Es256Alone, KEM_CIPHERTEXT_BYTES, Kem, KemPublicKey, PublicPoint, Random,
+    Aead, Crypto, DecapsulationKey, Ecdsa, Es256Only, KEM_CIPHERTEXT_BYTES, Kem, KemPublicKey, PublicPoint, Random,
     Secret32, Signature, SigningKey, VerifyingKey,
 };
 
@@ -22,7 +22,7 @@ pub const KEM_EXPANDED_KEY_BYTES: usize = 2400;
 /// The RustCrypto implementation with this source of randomness.
 pub fn crypto(random: Arc<dyn Random>) -> Crypto {
     let (ecdsa, kem, aead) = (Arc::new(SoftEcdsa), Arc::new(SoftKem), Arc::new(SoftAead));
-    Crypto { random, ecdsa, kem, aead, jws: Arc::new(Es256Alone) }
+    Crypto { random, ecdsa, kem, aead, jws: Arc::new(Es256Only) }
 }
 
 /// A seeded ChaCha20 generator, for simulations and tests.

@@ -1,5 +1,5 @@
 //! The interface between a replica and the encoding of its frames. Production uses [`Cms`]; a simulation can use a
-//! cheaper encoding. An encoding never checks who may send a packet, what it says or how old it is.
+//! cheaper encoding. Checking a packet's authorization, content and age is left to the caller.
 
 use super::{Packet, SealError, Sealed, seal};
 use crate::crypto::{Crypto, DecapsulationKey, KemPublicKey, KeyId, SigningKey, VerifyingKey};
@@ -7,7 +7,7 @@ use crate::fault::Reject;
 
 /// An encoding of frames.
 pub trait Envelope: Send + Sync {
-    /// Seals a packet to one recipient and signs it.
+    /// Encrypts a packet for one recipient and signs it.
     ///
     /// # Errors
     /// See [`SealError`].

@@ -1,6 +1,6 @@
 //! Sends this node's new audit entries with every message until the peer has acknowledged them.
 
-use super::compose::Local;
+use super::compose::LocalState;
 use super::peer::Peer;
 use crate::state::{Capability, TimedAuditEntry, View};
 use crate::wire::message::{MAX_AUDIT_ENTRIES, Message};
@@ -28,7 +28,7 @@ impl Peer {
         !self.has_audit_entries(view.recent_audit.last()) && self.audit.presumed < view.recent_audit.last()
     }
 
-    pub(super) fn compose_audit_entries(&mut self, local: &Local<'_>) -> Vec<(u64, TimedAuditEntry)> {
+    pub(super) fn compose_audit_entries(&mut self, local: &LocalState<'_>) -> Vec<(u64, TimedAuditEntry)> {
         let (view, max_bytes) = (local.view, (self.known.window.bytes() / 2).min(MAX_BYTES));
         self.audit.is_unsupported = !view.supports(Capability::AUDIT_LOG)
             || view.nodes.get(&self.node).is_some_and(|record| !record.capabilities.contains(&Capability::AUDIT_LOG));

@@ -3,7 +3,7 @@
 
 use imbl::OrdMap;
 
-use super::delta::Outgoing;
+use super::delta::OutgoingDelta;
 use super::peer::{Peer, REMEMBERED_VECTORS};
 use crate::config::{
     MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
@@ -13,17 +13,17 @@ use crate::mutants::{self, Mutant};
 use crate::state::{EntryId, EntryKind, EntryValue, NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::mark::Mark;
-use crate::wire::message::{Arrival, Message, RawRecord};
+use crate::wire::message::{Message, RawRecord, WireEntry};
 
 /// The most records in a frame that also carries the list of record versions, so that the records, the list and a part of a delta
 /// always fit into one frame.
-const MAX_RECORDS_BESIDE_LIST: usize = MAX_RECORDS_PER_FRAME / 2;
+const MAX_RECORDS_WITH_LIST: usize = MAX_RECORDS_PER_FRAME / 2;
 
-/// The durable state of this replica, as rounds describe it.
-pub struct Local<'a> {
+/// This replica's durable state, as the input to a gossip round.
+pub struct LocalState<'a> {
     /// The durable view.
     pub view: &'a View,
-    /// Its number.
+    /// The view's sequence number.
     pub number: u64,
     /// The digest of the (node, version) pairs of all records, including those of former incarnations.
     pub record_digest: Digest,
@@ -37,13 +37,13 @@ pub struct Local<'a> {
     pub alarmed: bool,
     /// True while this node waits for a peer to confirm its state.
     pub awaits_confirmation: bool,
-    /// Now.
+    /// The current monotonic time.
     pub now: Tick,
 }
 
-/// What the peer holds once a message has arrived, besides cells.
+/// The contents of a sent message other than cells, used to track what the peer has received.
 #[derive(Clone, Debug, Default)]
-pub struct Sent {
+pub struct SentSummary {
     /// The peer's position in this node's log of added or changed expiring entries.
     pub arrivals: Cursor,
     /// The position at which this message starts. Earlier arrivals may still be on their way.
@@ -59,22 +59,22 @@ pub struct Sent {
 impl Peer {
     /// The next request. Cells must not overtake the revocations that precede them, so a request with cells repeats the
     /// entries whose delivery is only presumed.
-    pub(crate) fn compose_request(&mut self, local: &Local<'_>) -> (Message, Sent) {
+    pub(crate) fn compose_request(&mut self, local: &LocalState<'_>) -> (Message, SentSummary) {
         let lacks_cells = self.vector().is_some_and(|theirs| !theirs.covers(local.view.cells.vector()));
         if lacks_cells && !mutants::on(Mutant::CellsOvertakeRevocations) {
-            self.known.arrivals = self.known.arrivals_held;
+            self.known.arrivals = self.known.arrivals_acked;
         }
         self.compose(local)
     }
 
-    /// The next message to this peer, and what the peer will hold once the message has arrived.
-    pub fn compose(&mut self, local: &Local<'_>) -> (Message, Sent) {
+    /// Builds the next message to this peer, with a summary of its contents.
+    pub fn compose(&mut self, local: &LocalState<'_>) -> (Message, SentSummary) {
         self.refresh_outgoing(local);
-        let most_cells = local.view.config.gossip.part_cells.min(self.part_cells);
-        let most_bytes = self.known.window.bytes();
-        self.last_cut.note_part_bytes(most_bytes);
+        let max_cells = local.view.config.gossip.part_cells.min(self.part_cells);
+        let max_bytes = self.known.window.bytes();
+        self.last_cut.note_part_bytes(max_bytes);
         let mut part =
-            self.known.outgoing.as_mut().and_then(|outgoing| outgoing.part(local.marks, most_cells, most_bytes));
+            self.known.outgoing.as_mut().and_then(|outgoing| outgoing.part(local.marks, max_cells, max_bytes));
         if let Some(part) = part.as_mut().filter(|_| mutants::on(Mutant::MovingView)) {
             let now = |key| local.view.cells.get(key).cloned();
             part.cells.iter_mut().for_each(|(key, cell)| *cell = now(key).unwrap_or(cell.clone()));
@@ -89,12 +89,13 @@ impl Peer {
             }
         };
         let (base, changes) = self.changes(number, &vector);
-        self.remember_told(number, vector);
+        self.record_sent_vector(number, vector);
         let since = self.known.arrivals;
         let (items, arrivals) = self.compose_arrivals(local);
         let (records, record_versions, sent) = self.compose_records(local);
         let has_more_arrivals = arrivals < local.view.entries.arrivals_end();
-        if has_more_arrivals || !self.known.owed_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last) {
+        if has_more_arrivals || !self.known.pending_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last)
+        {
             self.known.window.note_filled(local.view.config.gossip.round_timeout, local.now);
         }
         let listed = !record_versions.is_empty();
@@ -104,7 +105,7 @@ impl Peer {
             number,
             base,
             your_incarnation: self.incarnation.unwrap_or_default(),
-            heard: self.known.heard.back().map_or(0, |(number, _)| *number),
+            heard: self.known.received_vectors.back().map_or(0, |(number, _)| *number),
             // If the last round failed, the peer's reply may be lost. The peer could then refer to a vector that never arrived
             // here.
             resync: self.known.resync || self.stats.failures > 0,
@@ -128,25 +129,25 @@ impl Peer {
             audit_stored: self.known.audit_stored,
             ..Message::default()
         };
-        self.known.epochs_told |= message.epochs.is_some();
+        self.known.epochs_sent |= message.epochs.is_some();
         let audit = message.audit_entries.last().map_or(0, |(number, _)| *number);
-        (message, Sent { arrivals, since, records: sent, listed, audit })
+        (message, SentSummary { arrivals, since, records: sent, listed, audit })
     }
 
     /// Assumes that a reply arrives, since nothing acknowledges it. If it is lost, the peer's retry or the next heartbeat
     /// corrects this.
-    pub fn presume(&mut self, local: &Local<'_>, sent: Sent) {
-        let complete = self.known.outgoing.as_ref().is_none_or(Outgoing::is_sent);
+    pub fn presume(&mut self, local: &LocalState<'_>, sent: SentSummary) {
+        let complete = self.known.outgoing.as_ref().is_none_or(OutgoingDelta::is_sent);
         if complete && self.vector().is_some() {
-            let said = self.known.told.back().map(|(_, vector)| vector.clone());
-            self.known.presumed = said.or_else(|| Some(local.view.cells.vector().clone()));
+            let last_sent = self.known.sent_vectors.back().map(|(_, vector)| vector.clone());
+            self.known.presumed = last_sent.or_else(|| Some(local.view.cells.vector().clone()));
         }
         self.known.arrivals = self.known.arrivals.max(sent.arrivals);
         self.audit.presumed = sent.audit;
         self.presume_records(sent.records);
     }
 
-    /// These records are known there.
+    /// Records that the peer has these versions of node records.
     pub fn presume_records(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
         for (node, version) in records {
             let is_new = self.known.records.insert((node, version));
@@ -161,22 +162,22 @@ impl Peer {
     }
 
     /// Drops a delta that the peer does not need any more, and cuts one if it lacks something.
-    fn refresh_outgoing(&mut self, local: &Local<'_>) {
-        self.decline_what_is_held(local.view.cells.vector());
+    fn refresh_outgoing(&mut self, local: &LocalState<'_>) {
+        self.drop_redundant_staging(local.view.cells.vector());
         let Some(theirs) = self.vector().cloned() else {
             return;
         };
-        let needless = |outgoing: &Outgoing| {
+        let obsolete = |outgoing: &OutgoingDelta| {
             theirs.covers(outgoing.vector())
                 || outgoing.is_sent()
                 || outgoing.number < self.known.acknowledged
                 || outgoing.is_stuck(local.now)
         };
-        if self.known.outgoing.as_ref().is_some_and(needless) {
+        if self.known.outgoing.as_ref().is_some_and(obsolete) {
             self.known.outgoing = None;
             self.part_cells = (self.part_cells * 2).min(MAX_PART_CELLS);
         }
-        if let Some(cells) = self.known.outgoing.as_ref().and_then(Outgoing::too_large) {
+        if let Some(cells) = self.known.outgoing.as_ref().and_then(OutgoingDelta::too_large) {
             self.known.outgoing = None;
             self.part_cells = cells / 2;
         }
@@ -188,7 +189,7 @@ impl Peer {
             if !cut.is_empty() && !refused {
                 let root = local.view.cells.root();
                 let number = self.last_cut.cut(local.number, &theirs, self.part_cells, self.known.window.bytes());
-                self.known.outgoing = Some(Outgoing::new(number, root, cut, theirs, local.now));
+                self.known.outgoing = Some(OutgoingDelta::new(number, root, cut, theirs, local.now));
             }
         }
     }
@@ -196,9 +197,9 @@ impl Peer {
     /// Gives up the delta that is being received if this replica has all of it by now. The peer learns this from the vector of
     /// our next message. A message with a part of a delta carries the vector of that delta, so our own delta is cut again if its
     /// vector is too old to show this.
-    fn decline_what_is_held(&mut self, held: &VersionVector) {
-        let needless = self.known.staging.as_ref().filter(|staging| staging.is_covered_by(held));
-        let Some(staging) = needless.filter(|_| !mutants::on(Mutant::NeedlessDeltaAwaited)) else {
+    fn drop_redundant_staging(&mut self, held: &VersionVector) {
+        let obsolete = self.known.staging.as_ref().filter(|staging| staging.is_covered_by(held));
+        let Some(staging) = obsolete.filter(|_| !mutants::on(Mutant::NeedlessDeltaAwaited)) else {
             return;
         };
         if self.known.outgoing.as_ref().is_some_and(|outgoing| !staging.is_covered_by(outgoing.vector())) {
@@ -209,28 +210,34 @@ impl Peer {
 
     /// The entries of `vector` that differ from the last vector that the peer acknowledged, and the number of that vector.
     fn changes(&self, number: u64, vector: &VersionVector) -> (u64, Vec<(ReplicaId, u64)>) {
-        let base = self.known.told.iter().find(|(told, _)| *told == self.known.acknowledged && *told <= number);
+        let base = self
+            .known
+            .sent_vectors
+            .iter()
+            .find(|(sent_number, _)| *sent_number == self.known.acknowledged && *sent_number <= number);
         match base {
             Some((base, known)) => (*base, vector.changes_since(known)),
             None => (0, vector.iter().collect()),
         }
     }
 
-    fn remember_told(&mut self, number: u64, vector: VersionVector) {
-        if self.known.told.iter().any(|(told, _)| *told == number) {
+    fn record_sent_vector(&mut self, number: u64, vector: VersionVector) {
+        if self.known.sent_vectors.iter().any(|(sent_number, _)| *sent_number == number) {
             return;
         }
-        self.known.told.push_back((number, vector));
-        if self.known.told.len() > 2 * REMEMBERED_VECTORS {
+        self.known.sent_vectors.push_back((number, vector));
+        if self.known.sent_vectors.len() > 2 * REMEMBERED_VECTORS {
             let acknowledged = self.known.acknowledged;
-            if let Some(oldest) = self.known.told.iter().position(|(told, _)| *told != acknowledged) {
-                self.known.told.remove(oldest);
+            if let Some(oldest) =
+                self.known.sent_vectors.iter().position(|(sent_number, _)| *sent_number != acknowledged)
+            {
+                self.known.sent_vectors.remove(oldest);
             }
         }
     }
 
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.
-    fn compose_arrivals(&mut self, local: &Local<'_>) -> (Vec<Arrival>, Cursor) {
+    fn compose_arrivals(&mut self, local: &LocalState<'_>) -> (Vec<WireEntry>, Cursor) {
         let entries = &local.view.entries;
         let max_bytes = self.known.window.bytes().min(MAX_ARRIVAL_BYTES);
         let (items, cursor) = entries.arrivals_within(self.known.arrivals, max_bytes);
@@ -238,7 +245,7 @@ impl Peer {
             self.idle_continuations = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.
         }
         let mut bytes: usize = items.iter().map(|(_, name, value)| name.size(value)).sum();
-        let mut arrivals: Vec<Arrival> =
+        let mut arrivals: Vec<WireEntry> =
             items.iter().map(|(expiry, name, value)| arrival(*expiry, name, value)).collect();
         // An earlier reply with these entries may have been lost, and the peer must not reach a quorum without them.
         let mut contested = std::mem::take(&mut self.known.contested);
@@ -246,7 +253,7 @@ impl Peer {
             .retain(|id| items.iter().all(|item| item.1 != *id) && !mutants::on(Mutant::ContestedRedemptionOmitted));
         let contested = contested.iter().filter_map(|id| Some(arrival(entries.expiry(id)?, id, entries.get(id)?)));
         arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
-        while let Some((span, after)) = self.known.owed_epochs.pop_front() {
+        while let Some((span, after)) = self.known.pending_epochs.pop_front() {
             let owed = entries.epoch_items(span);
             let mut owed =
                 owed.filter(|(expiry, name, _)| after.is_none_or(|after| (*expiry, **name) > after)).peekable();
@@ -261,21 +268,21 @@ impl Peer {
             if owed.peek().is_some() {
                 // An epoch that does not fit into this message continues in the next one. If a message is lost, the digests show
                 // what is missing.
-                self.known.owed_epochs.push_front((span, last));
+                self.known.pending_epochs.push_front((span, last));
                 break;
             }
         }
         (arrivals, cursor)
     }
 
-    /// The records that the peer lacks. Records of other nodes are sent only after the peer has listed the ones that it holds,
-    /// since it has most of them from their authors by then. This node's own record is sent at once, because the peer gets it
-    /// from nobody earlier.
-    fn owed_records<'a>(&mut self, local: &Local<'a>, most: usize) -> Vec<&'a NodeRecord> {
+    /// Returns the records that the peer lacks. Other nodes' records are sent only after the peer has listed its own,
+    /// because it usually receives them from their authors. This node's record is sent immediately, because no other
+    /// node can deliver it sooner.
+    fn records_to_send<'a>(&mut self, local: &LocalState<'a>, limit: usize) -> Vec<&'a NodeRecord> {
         if self.known.record_digest == Some(local.record_digest) {
             return Vec::new();
         }
-        let current = local.view.nodes.values().filter(|record| !self.holds_record(record));
+        let current = local.view.nodes.values().filter(|record| !self.has_record_or_newer(record));
         if !self.known.records_listed {
             let own = local.view.identity.node;
             return current.filter(|record| record.node == own).map(|record| &**record).collect();
@@ -285,23 +292,22 @@ impl Peer {
         let (own, others): (Vec<&NodeRecord>, Vec<_>) =
             current.chain(former).map(|record| &**record).partition(|record| record.node == self.node);
         let mut owed: Vec<_> = own.into_iter().chain(others).collect();
-        if owed.len() > most {
-            // The peer may refuse some records for ever, so each message starts at another position, and the others get their
-            // turn.
-            let turn = self.records_offered % owed.len();
-            owed.rotate_left(turn);
-            owed.truncate(most);
-            self.records_offered = turn + most;
+        if owed.len() > limit {
+            // The peer may reject some records permanently. Rotating the list keeps them from starving the others.
+            let offset = self.records_offered % owed.len();
+            owed.rotate_left(offset);
+            owed.truncate(limit);
+            self.records_offered = offset + limit;
         }
         owed
     }
 
     /// Records, then the list of all versions: in the first message to an incarnation of this peer, and while the digests differ.
-    fn compose_records(&mut self, local: &Local<'_>) -> (Vec<RawRecord>, Versions, Versions) {
+    fn compose_records(&mut self, local: &LocalState<'_>) -> (Vec<RawRecord>, RecordVersions, RecordVersions) {
         let differ = self.known.records_differ && self.known.record_digest != Some(local.record_digest);
-        let is_listed = !std::mem::replace(&mut self.known.list_told, true) || differ;
+        let is_listed = !std::mem::replace(&mut self.known.list_sent, true) || differ;
         let records =
-            self.owed_records(local, if is_listed { MAX_RECORDS_BESIDE_LIST } else { MAX_RECORDS_PER_FRAME });
+            self.records_to_send(local, if is_listed { MAX_RECORDS_WITH_LIST } else { MAX_RECORDS_PER_FRAME });
         let sent: Vec<_> = records.iter().map(|record| (record.node, record.version)).collect();
         let raw = records.into_iter().map(|record| (record.raw.clone(), record.signature)).collect();
         let held = || local.view.nodes.values().chain(local.view.former.values());
@@ -310,8 +316,8 @@ impl Peer {
     }
 }
 
-fn arrival(expiry: Wall, name: &EntryId, value: &EntryValue) -> Arrival {
-    Arrival { kind: name.kind, id: name.id, expiry, value: value.clone() }
+fn arrival(expiry: Wall, name: &EntryId, value: &EntryValue) -> WireEntry {
+    WireEntry { kind: name.kind, id: name.id, expiry, value: value.clone() }
 }
 
 /// The digest of all expiring entries above the purge mark whose kinds are in the bit set `kinds`.
@@ -325,5 +331,5 @@ pub fn expiring_digest(view: &View, kinds: u64) -> Digest {
     Digest::of(&text)
 }
 
-/// Which version of whose record.
-type Versions = Vec<(NodeId, u64)>;
+/// The node ID and version of each record.
+type RecordVersions = Vec<(NodeId, u64)>;

@@ -17,7 +17,7 @@ use crate::wire::message;
 
 /// Both sides give up a delta that has made no progress for this long, so that a peer that vanished does not keep
 /// memory in use.
-pub const UNIT_PATIENCE: Duration = Duration::from_secs(120);
+pub const DELTA_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// If a part with more cells than this is lost, the delta is sent in smaller parts: a large part may take longer than a
 /// round is allowed to.
@@ -25,7 +25,7 @@ const SMALL_PART_CELLS: usize = 64;
 
 /// The result of receiving a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Taken {
+pub enum PartOutcome {
     /// The part was not the expected one and is ignored.
     Nothing,
     /// The part is staged.
@@ -35,7 +35,7 @@ pub enum Taken {
 }
 
 /// A delta that is being sent. It keeps the view that it was cut from, so any part can be sent again.
-pub struct Outgoing {
+pub struct OutgoingDelta {
     /// The number that names this delta to the peer.
     pub number: u64,
     /// The root digest of the view.
@@ -47,16 +47,22 @@ pub struct Outgoing {
     /// Whether the next part was sent before, and did not arrive.
     is_lost: bool,
     /// The time of the last progress.
-    moved: Tick,
+    last_progress: Tick,
     /// The peer's vector when the delta was cut. Ops beyond it need a signed mark.
     base: VersionVector,
     cut: Cut<CellId, Value>,
 }
 
-impl Outgoing {
+impl OutgoingDelta {
     /// Starts to send a delta to a peer whose vector is `base`.
-    pub fn new(number: u64, digest: Digest, cut: Cut<CellId, Value>, base: VersionVector, now: Tick) -> Outgoing {
-        Outgoing { number, digest, next: 0, confirmed: 0, is_lost: false, moved: now, base, cut }
+    pub fn new(
+        number: u64,
+        digest: Digest,
+        cut: Cut<CellId, Value>,
+        base: VersionVector,
+        now: Tick,
+    ) -> OutgoingDelta {
+        OutgoingDelta { number, digest, next: 0, confirmed: 0, is_lost: false, last_progress: now, base, cut }
     }
 
     /// The version vector of the view.
@@ -70,7 +76,12 @@ impl Outgoing {
     }
 
     /// The next part to send, with at most `cells` cells and about `bytes` bytes, or `None` if all were sent.
-    pub fn part(&mut self, marks: &OrdMap<ReplicaId, Mark>, cells: usize, bytes: usize) -> Option<message::Part> {
+    pub fn part(
+        &mut self,
+        marks: &OrdMap<ReplicaId, Mark>,
+        cells: usize,
+        bytes: usize,
+    ) -> Option<message::DeltaPart> {
         let cells = cells.clamp(1, MAX_PART_CELLS);
         let mut fresh = None;
         while self.cut.produced() <= self.next {
@@ -79,14 +90,14 @@ impl Outgoing {
         let part = fresh.or_else(|| self.cut.part(self.next))?;
         let first = self.next == 0;
         let floor = if first && self.cut.is_full() { self.cut.floor().iter().collect() } else { Vec::new() };
-        let news = if first { self.cut.vector().changes_since(&self.base) } else { Vec::new() };
-        let marks = news.into_iter().map(|(replica, seq)| {
+        let advanced = if first { self.cut.vector().changes_since(&self.base) } else { Vec::new() };
+        let marks = advanced.into_iter().map(|(replica, seq)| {
             let mark = marks.get(&replica).filter(|mark| mark.seq >= seq);
             mark.cloned().expect("every vector entry has a mark that reaches as far")
         });
         let index = self.next as u32;
         self.next += 1;
-        Some(message::Part {
+        Some(message::DeltaPart {
             index,
             last: part.last,
             full: self.cut.is_full(),
@@ -104,7 +115,7 @@ impl Outgoing {
         }
         let progress = next > self.confirmed;
         if progress {
-            (self.moved, self.is_lost) = (now, false);
+            (self.last_progress, self.is_lost) = (now, false);
         } else if next < self.next {
             self.is_lost = true;
         }
@@ -125,31 +136,31 @@ impl Outgoing {
         if self.is_lost { cells().filter(|cells| *cells > SMALL_PART_CELLS) } else { None }
     }
 
-    /// Returns true if the delta has made no progress for `UNIT_PATIENCE`.
+    /// Returns true if the delta has made no progress for `DELTA_STALL_TIMEOUT`.
     pub fn is_stuck(&self, now: Tick) -> bool {
-        now.since(self.moved) >= UNIT_PATIENCE
+        now.since(self.last_progress) >= DELTA_STALL_TIMEOUT
     }
 }
 
 /// A delta that is being received.
-pub struct Staging {
+pub struct IncomingDelta {
     /// The number by which the sender names the delta.
     pub number: u64,
     /// The index of the expected part.
     pub next: u32,
-    begun: Tick,
-    moved: Tick,
+    started: Tick,
+    last_progress: Tick,
     vector: VersionVector,
     floor: VersionVector,
     full: bool,
     marks: Vec<Mark>,
     cells: Vec<(CellId, Cell<Value>)>,
-    bound: usize,
+    max_cells: usize,
 }
 
-/// A delta that was given up before it was complete.
+/// A delta transfer that was abandoned before it completed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BrokenOff {
+pub struct AbortedTransfer {
     /// The number of parts received.
     pub parts: u32,
     /// The time when staging began.
@@ -157,33 +168,33 @@ pub struct BrokenOff {
 }
 
 /// A complete delta, not yet checked.
-pub struct Complete {
+pub struct ReceivedDelta {
     /// The delta.
     pub delta: Delta<CellId, Value>,
     /// The signed marks that came with it.
     pub marks: Vec<Mark>,
 }
 
-impl Staging {
+impl IncomingDelta {
     /// Starts to stage the delta with this number and version vector.
-    pub fn new(number: u64, vector: VersionVector, now: Tick) -> Staging {
-        Staging {
+    pub fn new(number: u64, vector: VersionVector, now: Tick) -> IncomingDelta {
+        IncomingDelta {
             number,
             next: 0,
-            begun: now,
-            moved: now,
+            started: now,
+            last_progress: now,
             vector,
             floor: VersionVector::new(),
             full: false,
             marks: Vec::new(),
             cells: Vec::new(),
-            bound: MAX_STAGED_CELLS,
+            max_cells: MAX_STAGED_CELLS,
         }
     }
 
     /// A staging area with a smaller limit on cells, for tests of that limit.
-    pub fn bounded(bound: usize) -> Staging {
-        Staging { bound, ..Staging::new(0, VersionVector::new(), Tick::default()) }
+    pub fn bounded(max_cells: usize) -> IncomingDelta {
+        IncomingDelta { max_cells, ..IncomingDelta::new(0, VersionVector::new(), Tick::default()) }
     }
 
     /// Stages a part, if it is the expected one.
@@ -191,12 +202,17 @@ impl Staging {
     /// # Errors
     /// [`Reject::Oversized`] if the delta grows beyond [`MAX_STAGED_CELLS`]; [`Reject::Forged`] if its parts
     /// contradict each other.
-    pub fn take(&mut self, vector: &VersionVector, part: message::Part, now: Tick) -> Result<Taken, Reject> {
+    pub fn take(
+        &mut self,
+        vector: &VersionVector,
+        part: message::DeltaPart,
+        now: Tick,
+    ) -> Result<PartOutcome, Reject> {
         if *vector != self.vector {
             return Err(Reject::Forged);
         }
         if part.index != self.next {
-            return Ok(Taken::Nothing);
+            return Ok(PartOutcome::Nothing);
         }
         if part.index == 0 {
             self.full = part.full;
@@ -205,18 +221,18 @@ impl Staging {
         } else if part.full != self.full {
             return Err(Reject::Forged);
         }
-        if self.cells.len() + part.cells.len() > self.bound {
+        if self.cells.len() + part.cells.len() > self.max_cells {
             return Err(Reject::Oversized);
         }
         self.cells.extend(part.cells);
         self.next += 1;
-        self.moved = now;
-        Ok(if part.last { Taken::Last } else { Taken::Part })
+        self.last_progress = now;
+        Ok(if part.last { PartOutcome::Last } else { PartOutcome::Part })
     }
 
-    /// Returns true if no part has arrived for `UNIT_PATIENCE`.
+    /// Returns true if no part has arrived for `DELTA_STALL_TIMEOUT`.
     pub fn is_stuck(&self, now: Tick) -> bool {
-        now.since(self.moved) >= UNIT_PATIENCE
+        now.since(self.last_progress) >= DELTA_STALL_TIMEOUT
     }
 
     /// Returns true if the delta adds nothing to a store with the vector `held`.
@@ -225,24 +241,24 @@ impl Staging {
     }
 
     /// Always `None`, because nothing is merged before the last part has arrived. Only mutants return a delta here.
-    pub(super) fn too_early(&mut self) -> Option<Complete> {
+    pub(super) fn premature_delta(&mut self) -> Option<ReceivedDelta> {
         let cells = match () {
             () if mutants::on(Mutant::PartsAsTheyCome) => std::mem::take(&mut self.cells),
             () if mutants::on(Mutant::VectorCommitsEarly) && self.next == 1 => Vec::new(),
             () => return None,
         };
         let (vector, floor) = (self.vector.clone(), VersionVector::new());
-        Some(Complete { delta: Delta { cells, vector, floor, full: false }, marks: self.marks.clone() })
+        Some(ReceivedDelta { delta: Delta { cells, vector, floor, full: false }, marks: self.marks.clone() })
     }
 
-    /// The loss if this delta is given up now, or `None` if no part has arrived.
-    pub fn broken_off(&self) -> Option<BrokenOff> {
-        (self.next > 0).then_some(BrokenOff { parts: self.next, begun: self.begun })
+    /// The progress that is lost if the transfer is abandoned now, or `None` if no part has arrived.
+    pub fn broken_off(&self) -> Option<AbortedTransfer> {
+        (self.next > 0).then_some(AbortedTransfer { parts: self.next, begun: self.started })
     }
 
     /// The whole delta, once its last part is staged.
-    pub fn complete(self) -> Complete {
-        let Staging { vector, floor, full, marks, cells, .. } = self;
-        Complete { delta: Delta { cells, vector, floor, full }, marks }
+    pub fn complete(self) -> ReceivedDelta {
+        let IncomingDelta { vector, floor, full, marks, cells, .. } = self;
+        ReceivedDelta { delta: Delta { cells, vector, floor, full }, marks }
     }
 }

@@ -3,19 +3,19 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::delta::{Outgoing, Staging};
+use super::delta::{IncomingDelta, OutgoingDelta};
 use super::window::SendWindow;
 use crate::crdt::{Cursor, Digest, NodeId, Span, VersionVector};
 use crate::state::EntryId;
 use crate::time::Wall;
 
-/// The state of the conversation with one incarnation of a peer.
+/// The gossip state for one incarnation of a peer.
 #[derive(Default)]
-pub(super) struct Knowledge {
+pub(super) struct PeerKnowledge {
     /// The peer's version vectors by the numbers that it gave them, newest last.
-    pub heard: VecDeque<(u64, VersionVector)>,
+    pub received_vectors: VecDeque<(u64, VersionVector)>,
     /// Our version vectors that were sent to the peer, by our numbers, newest last.
-    pub told: VecDeque<(u64, VersionVector)>,
+    pub sent_vectors: VecDeque<(u64, VersionVector)>,
     /// The greatest of our numbers that the peer acknowledged, or 0.
     pub acknowledged: u64,
     /// The peer's vector if our last reply has arrived. It only saves sending the same cells again; the peer's next
@@ -31,29 +31,29 @@ pub(super) struct Knowledge {
     /// The purge mark in the peer's last message.
     pub purge_mark: Option<Wall>,
     /// The delta that is being sent.
-    pub outgoing: Option<Outgoing>,
+    pub outgoing: Option<OutgoingDelta>,
     /// The delta that is being received.
-    pub staging: Option<Staging>,
+    pub staging: Option<IncomingDelta>,
     /// The records that the peer has, by node and version.
     pub records: BTreeSet<(NodeId, u64)>,
     /// True if `records` is complete: the peer has listed its records, and its digest has not changed since.
     pub records_listed: bool,
     /// True if the peer was sent our list of record versions.
-    pub list_told: bool,
+    pub list_sent: bool,
     /// True if the digests of the records differed at the last comparison.
     pub records_differ: bool,
     /// The peer's digest of all its record versions.
     pub record_digest: Option<Digest>,
-    /// The version of our own record that the peer says it has.
+    /// The version of this node's record that the peer last reported.
     pub our_record: u64,
     /// The peer has received our expiring sets up to this cursor, if our last reply has arrived.
     pub arrivals: Cursor,
     /// The peer has certainly received our expiring sets up to this point.
-    pub arrivals_held: Cursor,
+    pub arrivals_acked: Cursor,
     /// True if the digests of the expiring sets differ, so that the next message must compare them by epoch.
     pub compare_epochs: bool,
     /// True if our digests by epoch were sent and the peer's are not here yet.
-    pub epochs_told: bool,
+    pub epochs_sent: bool,
     /// The last pair of digests, the peer's and ours, that differed only by entries that one side has purged. Such a
     /// pair needs no further comparison.
     pub reconciled: Option<(Digest, Digest)>,
@@ -62,5 +62,5 @@ pub(super) struct Knowledge {
     /// The redemptions in the peer's last message for which this node has another value.
     pub contested: BTreeSet<EntryId>,
     /// Epochs whose expiring entries the peer still needs, each with the last entry that was sent.
-    pub owed_epochs: VecDeque<(Span, Option<(Wall, EntryId)>)>,
+    pub pending_epochs: VecDeque<(Span, Option<(Wall, EntryId)>)>,
 }

@@ -12,20 +12,28 @@ mod compose;
 mod delta;
 mod knowledge;
 mod peer;
-mod reach;
+mod reachability;
 mod receive;
 mod schedule;
 mod stats;
 mod window;
 
-pub use compose::{Local, Sent, expiring_digest};
-pub use delta::{BrokenOff, Complete, Staging, Taken};
-pub use peer::{Flight, Peer};
-pub(crate) use reach::ClockVote;
-pub use receive::{Comparison, Heard, Incoming};
-pub use schedule::{Gossip, PUSH_PEERS, UNHURRIED, WakeReason};
+pub use compose::{LocalState, SentSummary, expiring_digest};
+pub use delta::{AbortedTransfer, IncomingDelta, PartOutcome, ReceivedDelta};
+pub use peer::{OpenRound, Peer};
+pub(crate) use reachability::ClockVote;
+pub use receive::{IncomingMessage, PeerDigests, ReceivedData};
+pub use schedule::{BATCHED_PUSH_DELAY, Gossip, PUSH_PEERS, WakeReason};
 pub use stats::{PeerStats, Stats, joint};
 
 /// The id of an exchange that this replica opened with a peer. The replica chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ExchangeId(pub u64);
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    AbortedTransfer as BrokenOff, BATCHED_PUSH_DELAY as UNHURRIED, IncomingDelta as Staging,
+    IncomingMessage as Incoming, LocalState as Local, OpenRound as Flight, PartOutcome as Taken,
+    PeerDigests as Comparison, ReceivedData as Heard, ReceivedDelta as Complete, SentSummary as Sent,
+};

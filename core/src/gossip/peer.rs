@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::PeerStats;
-use super::compose::Sent;
-use super::delta::BrokenOff;
-use super::knowledge::Knowledge;
-use super::reach::Reach;
+use super::compose::SentSummary;
+use super::delta::AbortedTransfer;
+use super::knowledge::PeerKnowledge;
+use super::reachability::Reachability;
 use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
 use crate::crdt::{Cursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::gossip::ExchangeId;
@@ -29,20 +29,20 @@ pub struct Peer {
     /// The incarnation that sent the last message.
     pub(super) incarnation: Option<Incarnation>,
     /// What this replica knows about the peer's current incarnation.
-    pub(super) known: Knowledge,
+    pub(super) known: PeerKnowledge,
     pub(super) audit: super::audit::AuditProgress,
     /// The number of cells in one part of a delta, adapted to what the peer's link can carry within a round.
     pub(super) part_cells: usize,
     /// The last cut made for this peer.
     pub(super) last_cut: LastCut,
-    /// The last delta from this peer that was given up before it was complete.
-    pub(super) broken_off: Option<BrokenOff>,
+    /// The last delta transfer from this peer that was abandoned.
+    pub(super) aborted_transfer: Option<AbortedTransfer>,
     /// The position at which the next offer of records starts, if they do not all fit into one message.
     pub(super) records_offered: usize,
     /// True if the peer's root digest differed from ours although the version vectors were equal.
     pub(super) diverged: bool,
     /// The open round that this replica started.
-    pub(super) flight: Option<Flight>,
+    pub(super) open_round: Option<OpenRound>,
     /// The time of the last message from the peer.
     pub last_exchange: Option<Tick>,
     /// No round starts before this time. It is set after a failure.
@@ -54,9 +54,9 @@ pub struct Peer {
     /// The number of consecutive rounds that made no progress although something was left to send.
     pub(super) idle_continuations: u32,
     /// Whether the peer can be reached, and takes part in rounds.
-    pub(super) reach: Reach,
+    pub(super) reachability: Reachability,
     /// The number of the peer's frames that were accepted and whose replies still wait for the disk.
-    pub(super) unanswered: u32,
+    pub(super) pending_replies: u32,
     /// True if the peer has held the same expiring entries as this replica at some time since this incarnation of ours began.
     pub(super) has_agreed: bool,
     /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
@@ -73,9 +73,9 @@ pub struct Peer {
     pub stats: PeerStats,
 }
 
-/// An open round.
+/// A gossip round that this replica has started and that has not ended.
 #[derive(Clone, Debug)]
-pub struct Flight {
+pub struct OpenRound {
     /// The id of the exchange.
     pub exchange: ExchangeId,
     /// The time when the request was sent.
@@ -85,9 +85,9 @@ pub struct Flight {
     /// The nonce that the reply to this request must echo.
     pub nonce: Nonce,
     /// The data that the peer has once the round has succeeded.
-    pub(super) carries: Sent,
+    pub(super) contents: SentSummary,
     /// Our durable view when the request was sent.
-    pub(super) held: Arc<View>,
+    pub(super) view: Arc<View>,
 }
 
 /// The view and the base of the last delta cut for a peer. One view cut for two bases gives different parts, so each
@@ -116,11 +116,11 @@ impl LastCut {
     pub(super) fn cut(&mut self, view: u64, base: &VersionVector, part_cells: usize, part_bytes: usize) -> u64 {
         let part_bytes = Some(part_bytes);
         let is_same = (&self.base, self.part_cells, self.part_bytes) == (base, part_cells, part_bytes);
-        let most = (1 << LastCut::BITS) - 1;
+        let max_count = (1 << LastCut::BITS) - 1;
         let count = match self.view == view {
             false => 0,
             true if is_same || mutants::on(Mutant::CutsShareANumber) => self.count,
-            true => (self.count + 1).min(most),
+            true => (self.count + 1).min(max_count),
         };
         *self = LastCut { view, base: base.clone(), part_cells, part_bytes, count };
         self.number(view)
@@ -141,21 +141,21 @@ impl Peer {
             stats: PeerStats { address: address.clone(), ..PeerStats::default() },
             address,
             incarnation: None,
-            known: Knowledge::default(),
+            known: PeerKnowledge::default(),
             audit: Default::default(),
             part_cells: MAX_PART_CELLS,
             last_cut: LastCut::default(),
-            broken_off: None,
+            aborted_transfer: None,
             records_offered: 0,
             diverged: false,
-            flight: None,
+            open_round: None,
             last_exchange: None,
             not_before: now,
             urgent: true,
             push_again: false,
             idle_continuations: 0,
-            reach: Reach::since(now),
-            unanswered: 0,
+            reachability: Reachability::new(now),
+            pending_replies: 0,
             has_agreed: false,
             confirmed_at: None,
             has_synchronized: false,
@@ -170,7 +170,7 @@ impl Peer {
         if mutants::on(Mutant::PresumedIsSaid) && self.known.presumed.is_some() {
             return self.known.presumed.as_ref();
         }
-        self.known.heard.back().map(|(_, vector)| vector)
+        self.known.received_vectors.back().map(|(_, vector)| vector)
     }
 
     /// Returns true if a delta from the peer is incomplete.
@@ -183,7 +183,7 @@ impl Peer {
         self.incarnation
     }
 
-    /// The version of our own record that the peer says it has.
+    /// The version of this node's record that the peer last reported.
     pub fn our_record(&self) -> u64 {
         self.known.our_record
     }
@@ -228,27 +228,27 @@ impl Peer {
     }
 
     /// Returns true if more of the peer's frames wait for their replies than an honest peer would send.
-    pub fn asks_too_much(&self) -> bool {
-        self.unanswered >= MAX_FRAMES_OF_PEER
+    pub fn has_too_many_requests(&self) -> bool {
+        self.pending_replies >= MAX_FRAMES_OF_PEER
     }
 
-    /// Records that a frame of the peer was accepted, and waits for its answer.
+    /// Counts an accepted request whose reply is pending.
     pub fn note_question(&mut self) {
-        self.unanswered += 1;
+        self.pending_replies += 1;
     }
 
-    /// Records that a frame of the peer gets its answer.
+    /// Records that a pending request has been answered.
     pub fn note_answer(&mut self) {
-        self.unanswered = self.unanswered.saturating_sub(1);
+        self.pending_replies = self.pending_replies.saturating_sub(1);
     }
 
-    /// The last delta from this peer that was given up before it was complete. It is reported once.
-    pub fn take_broken_off(&mut self) -> Option<BrokenOff> {
-        self.broken_off.take()
+    /// Takes the last abandoned delta transfer from this peer, so that it is reported only once.
+    pub fn take_broken_off(&mut self) -> Option<AbortedTransfer> {
+        self.aborted_transfer.take()
     }
 
     /// Returns true if the peer has sent a message since this replica started.
-    pub fn has_spoken(&self) -> bool {
+    pub fn has_sent_message(&self) -> bool {
         self.incarnation.is_some()
     }
 
@@ -268,18 +268,18 @@ impl Peer {
             return view.nodes.get(&view.identity.node).is_some_and(|own| self.known.our_record < own.version);
         }
         let mut current = view.nodes.values();
-        current.any(|record| !self.holds_record(record))
+        current.any(|record| !self.has_record_or_newer(record))
             || view.former.values().any(|record| !self.has_record(record))
     }
 
     /// Returns true if the peer has a newer record of some node than this view.
-    pub(super) fn shows_records(&self, view: &View) -> bool {
+    pub(super) fn has_newer_records(&self, view: &View) -> bool {
         let held = |node: NodeId| view.nodes.get(&node).map_or(0, |record| record.version);
         self.known.records.iter().any(|(node, version)| *version > held(*node))
     }
 
     /// Returns true if the peer has this record or a later one of the same node.
-    pub(super) fn holds_record(&self, record: &NodeRecord) -> bool {
+    pub(super) fn has_record_or_newer(&self, record: &NodeRecord) -> bool {
         let known = self.known.records.range((record.node, record.version)..).next();
         known.is_some_and(|(node, _)| *node == record.node)
     }
@@ -294,9 +294,9 @@ impl Peer {
         self.vector().is_some_and(|theirs| !view.cells.vector().covers(theirs))
     }
 
-    /// Returns true if this view holds all that the peer had when it sent its last message. Otherwise what is missing
-    /// here may still come.
-    pub fn has_told_all(&self, view: &View) -> bool {
+    /// Returns true if this view contains everything that the peer had when it sent its last message. Otherwise,
+    /// missing data may still arrive.
+    pub fn has_sent_all(&self, view: &View) -> bool {
         !self.is_ahead(view) && !self.known.has_more_arrivals
     }
 
@@ -309,14 +309,14 @@ impl Peer {
 
     /// Returns true if neither side has anything left to send.
     pub fn is_equal(&self, view: &View, record_digest: Digest) -> bool {
-        self.has_spoken()
+        self.has_sent_message()
             && !self.lacks(view)
             && !self.is_ahead(view)
             && !self.known.resync
             && self.known.staging.is_none()
             && self.known.record_digest == Some(record_digest)
             && !self.known.compare_epochs
-            && self.known.owed_epochs.is_empty()
+            && self.known.pending_epochs.is_empty()
     }
 
     /// Returns true if the peer's records have this digest.
@@ -331,18 +331,19 @@ impl Peer {
 
     /// Records that one of our messages has certainly arrived. Expiring entries before its start may have been in an earlier reply
     /// that is lost, so they are sent again unless the peer has confirmed them.
-    pub(super) fn holds_arrivals(&mut self, sent: &Sent) {
-        if sent.since <= self.known.arrivals_held || mutants::on(Mutant::OvertakenReplyCounts) {
-            self.known.arrivals_held = self.known.arrivals_held.max(sent.arrivals);
+    pub(super) fn acknowledge_arrivals(&mut self, sent: &SentSummary) {
+        if sent.since <= self.known.arrivals_acked || mutants::on(Mutant::OvertakenReplyCounts) {
+            self.known.arrivals_acked = self.known.arrivals_acked.max(sent.arrivals);
             self.known.arrivals = self.known.arrivals.max(sent.arrivals);
         } else {
-            self.known.arrivals = self.known.arrivals_held;
+            self.known.arrivals = self.known.arrivals_acked;
         }
     }
 
     /// Returns true if the peer has acknowledged all ops of this vector and all revocations up to this cursor.
     pub fn acknowledged(&self, vector: &VersionVector, arrivals: Cursor) -> bool {
-        let held = if mutants::on(Mutant::SentCountsAsHeld) { self.known.arrivals } else { self.known.arrivals_held };
+        let held =
+            if mutants::on(Mutant::SentCountsAsHeld) { self.known.arrivals } else { self.known.arrivals_acked };
         held >= arrivals && self.vector().is_some_and(|theirs| theirs.covers(vector))
     }
 
@@ -372,7 +373,7 @@ impl Peer {
     /// Discards the staged delta and remembers its loss.
     pub(super) fn unstage(&mut self) {
         let staging = self.known.staging.take();
-        self.broken_off = staging.and_then(|staging| staging.broken_off()).or(self.broken_off);
+        self.aborted_transfer = staging.and_then(|staging| staging.broken_off()).or(self.aborted_transfer);
     }
 
     /// Discards everything known about the peer's former incarnation.
@@ -380,7 +381,7 @@ impl Peer {
         self.incarnation = Some(incarnation);
         if !mutants::on(Mutant::FormerIncarnationAcknowledges) {
             self.unstage();
-            self.known = Knowledge::default();
+            self.known = PeerKnowledge::default();
         }
     }
 }

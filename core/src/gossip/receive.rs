@@ -1,47 +1,47 @@
 //! Processes a peer's half of a round: updates what is known of the peer, and extracts what the replica has to merge. It merges
 //! nothing itself.
 
-use super::compose::{Local, expiring_digest};
-use super::delta::{Complete, Staging, Taken};
+use super::compose::{LocalState, expiring_digest};
+use super::delta::{IncomingDelta, PartOutcome, ReceivedDelta};
 use super::joint;
-use super::peer::{Flight, Peer, REMEMBERED_VECTORS};
+use super::peer::{OpenRound, Peer, REMEMBERED_VECTORS};
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, Span, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
 use crate::state::{Capability, EntryId, EntryKind, TimedAuditEntry, View};
 use crate::time::{Tick, Wall};
-use crate::wire::message::{Arrival, Message, RawRecord};
+use crate::wire::message::{Message, RawRecord, WireEntry};
 
 /// A received message, with the incarnations of both sides.
-pub struct Incoming {
+pub struct IncomingMessage {
     /// The sender's incarnation.
     pub incarnation: Incarnation,
-    /// Ours.
+    /// This node's incarnation.
     pub own: Incarnation,
     /// The message.
     pub message: Message,
-    /// Now.
+    /// The time of receipt.
     pub now: Tick,
 }
 
 /// The parts of a message that the replica has to merge before it replies or continues the round.
 #[derive(Default)]
-pub struct Heard {
+pub struct ReceivedData {
     /// A delta that is complete.
-    pub complete: Option<Complete>,
-    /// Records to judge.
+    pub complete: Option<ReceivedDelta>,
+    /// Node records, not yet validated.
     pub records: Vec<RawRecord>,
-    /// Members of the expiring sets.
-    pub arrivals: Vec<Arrival>,
+    /// New or changed expiring entries.
+    pub arrivals: Vec<WireEntry>,
     /// Audit entries to store.
     pub audit_entries: Vec<TimedAuditEntry>,
     /// The digests to compare after the merge.
-    pub after: Comparison,
+    pub after: PeerDigests,
 }
 
 /// The sender's digests. They are compared with our state after the sender's data has been merged.
 #[derive(Default)]
-pub struct Comparison {
+pub struct PeerDigests {
     /// The digest of the sender's records.
     records: Digest,
     /// True if the message carried part of a delta. `root` then describes the state from which that delta was cut.
@@ -56,8 +56,8 @@ pub struct Comparison {
     expiring: Digest,
     /// The kinds of expiring entries that the sender knows.
     kinds: u64,
-    /// It sent no expiring entries.
-    brought_nothing: bool,
+    /// True if the message contained no expiring entries.
+    has_no_arrivals: bool,
     /// True if it waits after a long absence.
     is_absent: bool,
     /// Its purge mark.
@@ -65,23 +65,23 @@ pub struct Comparison {
     /// The sender's digests by epoch, if it sent them.
     epochs: Option<Vec<(Span, Digest)>>,
     /// The redemptions of codes in a request. The reply counts toward their quorum.
-    redemptions: Vec<Arrival>,
+    redemptions: Vec<WireEntry>,
     /// The sender's incarnation and the number of the message's last audit entry, to acknowledge once it is durable.
     audit: Option<(Incarnation, u64)>,
 }
 
 impl Peer {
-    /// Takes a message in.
+    /// Updates the peer's state from a message, and returns the data to merge.
     ///
     /// # Errors
     /// [`Reject::Forged`] or [`Reject::Oversized`] if the message contradicts itself. What the message reported about
     /// the sender's own state is kept.
-    pub fn receive(&mut self, incoming: Incoming) -> Result<Heard, Reject> {
-        let Incoming { incarnation, own, mut message, now } = incoming;
+    pub fn receive(&mut self, incoming: IncomingMessage) -> Result<ReceivedData, Reject> {
+        let IncomingMessage { incarnation, own, mut message, now } = incoming;
         // The peer is reachable, so the pause after a failed round ends now. If it refused this node before, it may admit it by
         // now.
         self.not_before = self.not_before.min(now);
-        self.urgent |= self.shuts_us_out(now);
+        self.urgent |= self.rejects_us(now);
         if self.incarnation != Some(incarnation) {
             self.begin_incarnation(incarnation);
         }
@@ -99,10 +99,10 @@ impl Peer {
             (message.your_record, message.audit_stored) = (0, 0);
         }
         let audit_entries = self.receive_audit_entries(&message);
-        let vector = self.hear_vector(&message);
-        let ahead = message.part.is_some();
+        let vector = self.receive_vector(&message);
+        let carries_part = message.part.is_some();
         self.known.resync = vector.is_none();
-        self.hear_acknowledgement(&message, now);
+        self.receive_acknowledgement(&message, now);
         self.known.our_record = self.known.our_record.max(message.your_record);
         self.known.records_listed &= self.known.record_digest == Some(message.record_digest);
         self.known.record_digest = Some(message.record_digest);
@@ -118,30 +118,30 @@ impl Peer {
             (Some(part), Some(vector)) => self.stage(message.number, &vector, part, now)?,
             (Some(_), None) | (None, Some(_)) | (None, None) => None,
         };
-        if !ahead && self.known.staging.as_ref().is_some_and(|staging| staging.number <= message.number) {
+        if !carries_part && self.known.staging.as_ref().is_some_and(|staging| staging.number <= message.number) {
             self.unstage(); // The sender has abandoned the staged delta.
         }
-        let is_redemption = |arrival: &&Arrival| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
-        let after = Comparison {
+        let is_redemption = |arrival: &&WireEntry| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
+        let after = PeerDigests {
             audit: message.audit_entries.last().map(|(number, _)| (incarnation, *number)),
             redemptions: message.arrivals.iter().filter(is_redemption).cloned().collect(),
             records: message.record_digest,
-            has_part: ahead || is_outdated,
+            has_part: carries_part || is_outdated,
             is_outdated,
             root,
             buckets: message.buckets,
             expiring: message.expiring,
             kinds: message.kinds,
-            brought_nothing: message.arrivals.is_empty(),
+            has_no_arrivals: message.arrivals.is_empty(),
             is_absent: message.is_absent,
             purge_mark: message.purge_mark,
             epochs: message.epochs,
         };
-        Ok(Heard { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
+        Ok(ReceivedData { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
     }
 
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
-    pub fn compare(&mut self, local: &Local<'_>, comparison: &Comparison) -> bool {
+    pub fn compare(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
         let view = local.view;
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
         let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
@@ -191,7 +191,7 @@ impl Peer {
     /// Compares the digests of the expiring entries. If they differ, and no entries on their way explain it, both sides send one
     /// digest for each epoch, and then the entries of the epochs that differ. Returns true if this node has all of
     /// the peer's entries.
-    fn compare_expiring(&mut self, local: &Local<'_>, comparison: &Comparison) -> bool {
+    fn compare_expiring(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
         let entries = &local.view.entries;
         let common = local.kinds & comparison.kinds;
         let is_common = |kind: u8| common & EntryKind(kind).bit() != 0;
@@ -199,20 +199,20 @@ impl Peer {
         let pair = (comparison.expiring, ours);
         if common != comparison.kinds && comparison.epochs.is_none() {
             self.known.compare_epochs = false; // The peer knows more kinds than this node, so only the peer can compare.
-            self.has_agreed |= comparison.brought_nothing;
-            return comparison.brought_nothing;
+            self.has_agreed |= comparison.has_no_arrivals;
+            return comparison.has_no_arrivals;
         } else if pair.0 == pair.1 {
             self.has_agreed = true;
             self.known.arrivals = entries.arrivals_end();
-            self.known.arrivals_held = self.known.arrivals;
+            self.known.arrivals_acked = self.known.arrivals;
             self.known.compare_epochs = false;
-            self.known.owed_epochs.clear();
+            self.known.pending_epochs.clear();
         } else if let Some(theirs) = &comparison.epochs {
             let differing = entries.differing_epochs(theirs, comparison.purge_mark, is_common);
             self.known.reconciled = differing.is_empty().then_some(pair);
             let held = differing.into_iter().filter(|span| entries.epoch_items(*span).next().is_some());
-            self.known.owed_epochs = held.map(|span| (span, None)).collect();
-            self.known.compare_epochs = !std::mem::take(&mut self.known.epochs_told);
+            self.known.pending_epochs = held.map(|span| (span, None)).collect();
+            self.known.compare_epochs = !std::mem::take(&mut self.known.epochs_sent);
         } else {
             self.known.compare_epochs =
                 self.known.arrivals >= entries.arrivals_end() && self.known.reconciled != Some(pair);
@@ -224,32 +224,38 @@ impl Peer {
     /// either side lacks data that was written here or was held here when the round was opened. Data that other nodes sent in the
     /// meantime can wait for its authors or for the next interval, unless `eager` is set. After a few rounds in a row without
     /// progress, no other follows.
-    pub fn goes_on(&mut self, round: &Flight, view: &View, record_digest: Digest, eager: bool) -> bool {
-        let news = std::mem::take(&mut self.push_again);
+    pub fn needs_another_round(
+        &mut self,
+        round: &OpenRound,
+        view: &View,
+        record_digest: Digest,
+        eager: bool,
+    ) -> bool {
+        let has_updates = std::mem::take(&mut self.push_again);
         if self.is_equal(view, record_digest) {
             self.idle_continuations = 0;
             return false;
         }
-        if !(news || eager || self.owes(round, view)) {
+        if !(has_updates || eager || self.has_more_to_sync(round, view)) {
             self.idle_continuations = 0;
             return false;
         }
         self.idle_continuations = self.idle_continuations.saturating_add(1);
-        news || self.idle_continuations <= 3
+        has_updates || self.idle_continuations <= 3
     }
 
     /// Whether this round left something to send, in either direction.
-    fn owes(&self, round: &Flight, view: &View) -> bool {
+    fn has_more_to_sync(&self, round: &OpenRound, view: &View) -> bool {
         self.known.resync
             || self.known.staging.is_some()
             || self.known.compare_epochs
-            || !self.known.owed_epochs.is_empty()
+            || !self.known.pending_epochs.is_empty()
             || self.known.has_more_arrivals
             || self.is_ahead(view)
             || self.lacks_ours(view)
-            || self.lacks(&round.held)
-            || self.lacks_records(&round.held)
-            || (round.carries.listed && self.shows_records(view))
+            || self.lacks(&round.view)
+            || self.lacks_records(&round.view)
+            || (round.contents.listed && self.has_newer_records(view))
     }
 
     /// Records that data was merged. This distinguishes a long exchange from one that makes no progress.
@@ -258,31 +264,31 @@ impl Peer {
     }
 
     /// The sender's whole vector, or `None` if the message is relative to a vector that is not remembered here.
-    fn hear_vector(&mut self, message: &Message) -> Option<VersionVector> {
+    fn receive_vector(&mut self, message: &Message) -> Option<VersionVector> {
         let mut vector = match message.base {
             0 => VersionVector::new(),
-            base => self.known.heard.iter().find(|(number, _)| *number == base)?.1.clone(),
+            base => self.known.received_vectors.iter().find(|(number, _)| *number == base)?.1.clone(),
         };
         vector.extend(message.changes.iter().copied());
-        if self.known.heard.back().is_none_or(|(number, _)| *number < message.number) {
-            self.known.heard.push_back((message.number, vector.clone()));
-            if self.known.heard.len() > REMEMBERED_VECTORS {
-                self.known.heard.pop_front();
+        if self.known.received_vectors.back().is_none_or(|(number, _)| *number < message.number) {
+            self.known.received_vectors.push_back((message.number, vector.clone()));
+            if self.known.received_vectors.len() > REMEMBERED_VECTORS {
+                self.known.received_vectors.pop_front();
             }
         }
         Some(vector)
     }
 
-    fn hear_acknowledgement(&mut self, message: &Message, now: Tick) {
-        if self.known.told.iter().any(|(told, _)| *told == message.heard) {
+    fn receive_acknowledgement(&mut self, message: &Message, now: Tick) {
+        if self.known.sent_vectors.iter().any(|(sent_number, _)| *sent_number == message.heard) {
             self.known.acknowledged = self.known.acknowledged.max(message.heard);
         }
         if message.resync || message.heard == 0 {
             self.known.acknowledged = 0;
-            self.known.arrivals = self.known.arrivals_held;
+            self.known.arrivals = self.known.arrivals_acked;
         }
         let acknowledged = self.known.acknowledged;
-        self.known.told.retain(|(told, _)| *told >= acknowledged);
+        self.known.sent_vectors.retain(|(sent_number, _)| *sent_number >= acknowledged);
         if let (Some((delta, next)), Some(outgoing)) = (message.want, self.known.outgoing.as_mut())
             && outgoing.number == delta
             && outgoing.resume(next, now)
@@ -296,23 +302,23 @@ impl Peer {
         &mut self,
         number: u64,
         vector: &VersionVector,
-        part: crate::wire::message::Part,
+        part: crate::wire::message::DeltaPart,
         now: Tick,
-    ) -> Result<Option<Complete>, Reject> {
+    ) -> Result<Option<ReceivedDelta>, Reject> {
         if self.known.staging.as_ref().is_none_or(|staging| staging.number != number) {
             self.unstage();
-            self.known.staging = Some(Staging::new(number, vector.clone(), now));
+            self.known.staging = Some(IncomingDelta::new(number, vector.clone(), now));
         }
         let Some(staging) = self.known.staging.as_mut() else {
             return Ok(None);
         };
         match staging.take(vector, part, now) {
-            Ok(Taken::Last) => Ok(self.known.staging.take().map(Staging::complete)),
-            Ok(Taken::Part) => {
+            Ok(PartOutcome::Last) => Ok(self.known.staging.take().map(IncomingDelta::complete)),
+            Ok(PartOutcome::Part) => {
                 self.idle_continuations = 0;
-                Ok(staging.too_early())
+                Ok(staging.premature_delta())
             }
-            Ok(Taken::Nothing) => Ok(None),
+            Ok(PartOutcome::Nothing) => Ok(None),
             Err(reject) => {
                 self.unstage();
                 Err(reject)

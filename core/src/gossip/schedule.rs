@@ -8,8 +8,8 @@ use std::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
-use super::compose::Sent;
-use super::peer::{Flight, Peer};
+use super::compose::SentSummary;
+use super::peer::{OpenRound, Peer};
 use super::{ExchangeId, Stats};
 use crate::config::GossipConfig;
 use crate::crdt::{Digest, NodeId};
@@ -21,12 +21,12 @@ use crate::wire::message::Nonce;
 /// A local change is pushed to at most this many peers at once. In a larger cluster, nodes that receive the change
 /// push it on.
 pub const PUSH_PEERS: usize = 8;
-/// Changes that nobody waits for are pushed within this time, together with others.
-pub const UNHURRIED: Duration = Duration::from_secs(2);
-/// While somebody views the status of the cluster, each peer is contacted at least this often.
-const WATCHED: Duration = Duration::from_secs(4);
+/// Changes that no caller waits for are batched, and pushed within this time.
+pub const BATCHED_PUSH_DELAY: Duration = Duration::from_secs(2);
+/// While the cluster status is being viewed, each peer is contacted at least this often.
+const WATCH_INTERVAL: Duration = Duration::from_secs(4);
 /// The most rounds that may be open at the same time.
-pub const MAX_FLIGHTS: usize = 64;
+pub const MAX_OPEN_ROUNDS: usize = 64;
 
 /// The reason why the replica wants to be woken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub enum WakeReason {
     ConcernTimeout,
     /// A forwarded claim of an authorization code has to be repeated or given up.
     ClaimTimeout,
-    /// Maintenance is due: keys, purges and other slow duties.
+    /// Periodic maintenance is due, such as key rotation and purging.
     Upkeep,
 }
 
@@ -75,7 +75,7 @@ impl Gossip {
     }
 
     /// Adds a peer, or updates its address.
-    pub fn meet(&mut self, node: NodeId, address: &Arc<str>, now: Tick) {
+    pub fn add_peer(&mut self, node: NodeId, address: &Arc<str>, now: Tick) {
         let peer = self.peers.entry(node).or_insert_with(|| Peer::new(node, address.clone(), now));
         if peer.address != *address {
             peer.address = address.clone();
@@ -95,27 +95,28 @@ impl Gossip {
         self.peers.len() > PUSH_PEERS
     }
 
-    /// The time of the next duty, and the reason for it.
+    /// The next time at which the replica must wake, and the reason.
     pub fn deadline(&self) -> (Tick, WakeReason) {
         let interval = (self.next_interval, WakeReason::Interval);
         let push = self.push_at.map(|at| (at, WakeReason::Push));
         let flights =
-            self.peers.values().filter_map(|peer| Some((peer.flight.as_ref()?.until, WakeReason::RoundTimeout)));
+            self.peers.values().filter_map(|peer| Some((peer.open_round.as_ref()?.until, WakeReason::RoundTimeout)));
         flights.chain(push).chain([interval]).min_by_key(|(at, _)| *at).unwrap_or(interval)
     }
 
     /// Returns true if no round has to be opened or ended now, which is the case after most events.
-    pub fn rests(&self, now: Tick) -> bool {
-        let wants = |peer: &Peer| match &peer.flight {
+    pub fn is_idle(&self, now: Tick) -> bool {
+        let wants = |peer: &Peer| match &peer.open_round {
             Some(flight) => flight.until <= now,
             None => peer.urgent && peer.not_before <= now,
         };
         self.next_interval > now && self.push_at.is_none_or(|at| at > now) && !self.peers.values().any(wants)
     }
 
-    /// The peers with which to open a round now. Also counts the rounds that are skipped. If `awaited` is set, a caller waits
-    /// until peers hold a change. Then this includes peers that got the change only in a reply of ours, since otherwise they
-    /// would confirm it a heartbeat later.
+    /// Returns the peers with which to open a round now, and counts skipped rounds.
+    ///
+    /// `awaited` means that a caller is waiting for a change to replicate. The result then includes peers that
+    /// received the change only in a reply, because they would otherwise not acknowledge it until the next heartbeat.
     pub fn due(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
         let config = &view.config.gossip;
         let mut due = Vec::new();
@@ -136,50 +137,57 @@ impl Gossip {
         due.extend(urgent.map(|peer| peer.node));
         due.sort_unstable();
         due.dedup();
-        let open = self.peers.values().filter(|peer| peer.flight.is_some()).count();
-        due.truncate(MAX_FLIGHTS.saturating_sub(open));
+        let open = self.peers.values().filter(|peer| peer.open_round.is_some()).count();
+        due.truncate(MAX_OPEN_ROUNDS.saturating_sub(open));
         due
     }
 
     /// Records that a round with this peer was opened.
-    pub fn depart(&mut self, node: NodeId, carries: Sent, nonce: Nonce, held: &Arc<View>, now: Tick) -> ExchangeId {
-        let exchange = self.name_exchange();
+    pub fn start_round(
+        &mut self,
+        node: NodeId,
+        contents: SentSummary,
+        nonce: Nonce,
+        view: &Arc<View>,
+        now: Tick,
+    ) -> ExchangeId {
+        let exchange = self.next_exchange_id();
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.urgent = false;
-            let until = now.after(held.config.gossip.round_timeout);
-            peer.flight = Some(Flight { exchange, sent: now, until, nonce, carries, held: held.clone() });
+            let until = now.after(view.config.gossip.round_timeout);
+            peer.open_round = Some(OpenRound { exchange, sent: now, until, nonce, contents, view: view.clone() });
         }
         exchange
     }
 
     /// A new id for an exchange.
-    pub fn name_exchange(&mut self) -> ExchangeId {
+    pub fn next_exchange_id(&mut self) -> ExchangeId {
         self.next_exchange += 1;
         ExchangeId(self.next_exchange)
     }
 
     /// The peer of the open round with this exchange id.
     pub fn in_flight(&self, exchange: ExchangeId) -> Option<NodeId> {
-        let is_it = |peer: &&Peer| peer.flight.as_ref().is_some_and(|flight| flight.exchange == exchange);
-        self.peers.values().find(is_it).map(|peer| peer.node)
+        let is_match = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|flight| flight.exchange == exchange);
+        self.peers.values().find(is_match).map(|peer| peer.node)
     }
 
     /// Records that the reply to an open round has arrived. Returns the peer, the nonce of our request and the time when it was
     /// sent. From now on the round cannot time out, however long the disk takes.
     pub fn replied(&mut self, exchange: ExchangeId) -> Option<(NodeId, Nonce, Tick)> {
         let node = self.in_flight(exchange)?;
-        let flight = self.peers.get_mut(&node)?.flight.as_mut()?;
+        let flight = self.peers.get_mut(&node)?.open_round.as_mut()?;
         flight.until = Tick(u64::MAX);
         Some((node, flight.nonce, flight.sent))
     }
 
     /// Ends a round successfully.
-    pub fn arrived(&mut self, node: NodeId, exchange: ExchangeId, now: Tick) -> Option<Flight> {
+    pub fn complete_round(&mut self, node: NodeId, exchange: ExchangeId, now: Tick) -> Option<OpenRound> {
         let peer = self.peers.get_mut(&node)?;
-        let flight = peer.flight.take_if(|flight| flight.exchange == exchange)?;
-        peer.holds_arrivals(&flight.carries);
+        let flight = peer.open_round.take_if(|flight| flight.exchange == exchange)?;
+        peer.acknowledge_arrivals(&flight.contents);
         if !peer.known.records_listed {
-            peer.presume_records(flight.carries.records.iter().copied()); // Otherwise the peer lists its records.
+            peer.presume_records(flight.contents.records.iter().copied()); // Otherwise the peer lists its records.
         }
         if peer.known.outgoing.is_none() {
             peer.known.window.note_acknowledged(now); // The parts of a delta are acknowledged individually.
@@ -199,45 +207,45 @@ impl Gossip {
         // confirmation of a marked database.
         let confirming = self.peers.get(&node).filter(|peer| peer.can_clear_mark);
         let doublings = confirming.map_or(failures, Peer::failures_unheard);
-        let pause = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
+        let backoff = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
         let endless = mutants::on(Mutant::BackoffWithoutEnd) && failures >= 2;
-        let pause = if endless { Duration::from_secs(3600) } else { self.jittered(pause) };
+        let backoff = if endless { Duration::from_secs(3600) } else { self.jittered(backoff) };
         if let Some(peer) = self.peers.get_mut(&node) {
-            let waited = peer.flight.take().map_or(Duration::ZERO, |flight| now.since(flight.sent));
+            let waited = peer.open_round.take().map_or(Duration::ZERO, |flight| now.since(flight.sent));
             peer.note_wait(waited);
             if waited > config.round_timeout / 2 {
                 peer.known.window.shrink();
             }
             peer.urgent |= std::mem::take(&mut peer.push_again);
-            peer.known.list_told = false;
+            peer.known.list_sent = false;
             peer.stats.failures = failures.saturating_add(1);
-            peer.not_before = now.after(pause);
+            peer.not_before = now.after(backoff);
             peer.step_back();
         }
     }
 
     /// The peers whose open round has timed out.
     pub fn overdue(&self, now: Tick) -> Vec<NodeId> {
-        let over = |peer: &&Peer| peer.flight.as_ref().is_some_and(|flight| flight.until <= now);
-        self.peers.values().filter(over).map(|peer| peer.node).collect()
+        let is_overdue = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|flight| flight.until <= now);
+        self.peers.values().filter(is_overdue).map(|peer| peer.node).collect()
     }
 
     /// Schedules rounds with reachable peers for which `lags` returns true. It limits the number of open rounds and
     /// contacts no peer twice within `interval`.
-    pub fn hurry(&mut self, lags: impl Fn(&Peer) -> bool, interval: Duration, now: Tick) {
-        let open = self.peers.values().filter(|peer| peer.flight.is_some() || peer.urgent).count();
+    pub fn contact_lagging(&mut self, lags: impl Fn(&Peer) -> bool, interval: Duration, now: Tick) {
+        let open = self.peers.values().filter(|peer| peer.open_round.is_some() || peer.urgent).count();
         let is_due = |peer: &&mut Peer| peer.is_free(now) && peer.is_reachable() && peer.is_quiet_for(interval, now);
         let due = self.peers.values_mut().filter(|peer| lags(peer)).filter(is_due);
         due.take(PUSH_PEERS.saturating_sub(open)).for_each(|peer| peer.urgent = true);
     }
 
-    /// Contacts each peer at least once in [`WATCHED`], even if it does not answer. Called while somebody views the status of the
-    /// cluster.
+    /// Contacts each peer at least once per [`WATCH_INTERVAL`], even if it is unreachable. Called while the cluster
+    /// status is being viewed.
     pub fn watch(&mut self, now: Tick) {
         for peer in self.peers.values_mut().filter(|peer| !peer.is_reachable()) {
-            (peer.urgent, peer.not_before) = (true, peer.not_before.min(now.after(WATCHED)));
+            (peer.urgent, peer.not_before) = (true, peer.not_before.min(now.after(WATCH_INTERVAL)));
         }
-        self.hurry(|_| true, WATCHED, now);
+        self.contact_lagging(|_| true, WATCH_INTERVAL, now);
     }
 
     /// Contacts all peers at once, because only they can confirm a clock that is in doubt.
@@ -266,15 +274,15 @@ impl Gossip {
     fn push_targets(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
         let mut targets: Vec<NodeId> = Vec::new();
         let awaited = awaited && !mutants::on(Mutant::PresumedIsNotAsked);
-        let owes_word = |peer: &Peer| {
+        let owes_ack = |peer: &Peer| {
             !peer.acknowledged(view.cells.vector(), view.entries.arrivals_end())
                 || !peer.has_audit_entries(view.recent_audit.last())
         };
         let lacks = |peer: &&mut Peer| {
-            peer.lacks(view) || peer.known.record_digest != Some(record_digest) || (awaited && owes_word(peer))
+            peer.lacks(view) || peer.known.record_digest != Some(record_digest) || (awaited && owes_ack(peer))
         };
         for peer in self.peers.values_mut().filter(lacks) {
-            if peer.flight.is_some() {
+            if peer.open_round.is_some() {
                 peer.push_again = true;
             } else if peer.not_before <= now {
                 targets.push(peer.node);
@@ -299,7 +307,7 @@ impl Gossip {
     fn skips(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
         let heartbeat = view.config.gossip.heartbeat;
         let quiet = |peer: &Peer| peer.is_quiet_for(heartbeat, now) && !mutants::on(Mutant::HeartbeatNever);
-        let needs_round = |peer: &Peer| quiet(peer) || peer.is_confirmation_due || !peer.has_spoken_since_doubt();
+        let needs_round = |peer: &Peer| quiet(peer) || peer.is_confirmation_due || !peer.has_contact_since_doubt();
         let equal = |peer: &&mut Peer| peer.is_equal(view, record_digest) && !needs_round(peer);
         let Some(peer) = self.peers.get_mut(&node).filter(equal).filter(|_| !mutants::on(Mutant::NeverSkips)) else {
             return false;
@@ -329,12 +337,12 @@ impl Peer {
     pub fn ask_soon(&mut self, lacks_records: bool, now: Tick) {
         self.urgent = true;
         self.not_before = now;
-        self.known.list_told &= !lacks_records;
+        self.known.list_sent &= !lacks_records;
     }
 
     /// Returns true if a round with this peer may be opened now.
     pub fn is_free(&self, now: Tick) -> bool {
-        self.flight.is_none() && self.not_before <= now
+        self.open_round.is_none() && self.not_before <= now
     }
 
     fn step_back(&mut self) {

@@ -1,13 +1,18 @@
-//! Token signing keys: their names, and their stages as a pure plan. Nothing here publishes or stores anything.
+//! Key IDs and rotation planning for token signing keys. This module does not publish or store keys.
 
 pub mod signing;
 mod thumbprint;
 
-pub use thumbprint::{members, thumbprint};
+pub use thumbprint::{jwk_members, thumbprint};
 
 use std::time::Duration;
 
 use crate::state::MAX_ACCESS_TTL_S;
 
-/// No access token lives longer, whatever its client or the configuration says. So a key that signs no more can be retired after this.
+/// The upper limit on an access token's lifetime, regardless of client settings and configuration. It bounds how long
+/// a retired key must stay published.
 pub const MAX_ACCESS_TTL: Duration = Duration::from_secs(MAX_ACCESS_TTL_S as u64);
+
+// Released names.
+#[doc(hidden)]
+pub use self::jwk_members as members;

@@ -1,7 +1,8 @@
-//! The life cycle of this node's signing keys: published before they sign, retired after their last token. A plan of steps, which
-//! the replica makes durable and carries out; nothing here publishes anything.
+//! Plans the life cycle of this node's signing keys, which are published before they sign and removed after their
+//! last token expires. The replica persists and executes the planned steps.
 //!
-//! Upcoming, active, retiring, gone: a key moves forward only, so that no clock that jumps back makes an old one sign again.
+//! A key only moves forward, from upcoming to active to retiring to deleted, so a clock that jumps back cannot
+//! reactivate it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -26,12 +27,13 @@ pub struct OwnKey {
     pub private: Zeroizing<Vec<u8>>,
     /// The parsed private key, ready to sign.
     pub key: JwsPrivateKey,
-    /// Since when every answering peer has had this key without a break. On the monotonic clock, since a wall clock
-    /// that jumps must not cut the caches' time short; so it is not kept over a boot, and the wait begins anew.
+    /// The time since which every responding peer has continuously had this key. It is monotonic, so that a
+    /// wall-clock jump cannot shorten the wait for JWKS caches. It is therefore not persisted, and the wait restarts
+    /// after a boot.
     pub acknowledged: Option<Tick>,
 }
 
-/// What is to be done with the keys next.
+/// One step of key rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyStep {
     /// Generate an upcoming key of this algorithm and publish it.
@@ -40,17 +42,17 @@ pub enum KeyStep {
     Acknowledge(Arc<str>, Option<Tick>),
     /// The key stops signing, and still verifies tokens until this instant.
     Retire(Arc<str>, Wall),
-    /// It signs from now on.
+    /// Start signing with the key.
     Activate(Arc<str>),
     /// The key's last token has expired, or the key was withdrawn: drop it, including its private half.
     Forget(Arc<str>),
 }
 
 /// The inputs for planning key rotation, besides the keys themselves.
-pub struct Surroundings<'a> {
+pub struct RotationContext<'a> {
     /// The algorithm whose keys are planned. Keys of different algorithms are planned independently.
     pub algorithm: JwsAlgorithm,
-    /// Both clocks.
+    /// The current wall-clock and monotonic times.
     pub now: Now,
     /// The settings.
     pub config: &'a Config,
@@ -60,38 +62,41 @@ pub struct Surroundings<'a> {
     pub is_withdrawn: &'a dyn Fn(&str) -> bool,
 }
 
-/// The steps that are due, in the order in which to take them, all in one write; none when all is well.
+/// Returns the steps that are due, in order. They must be applied in one write.
 ///
 /// * Without an active key the oldest upcoming one that every answering peer knows becomes active at once.
 /// * With one, an upcoming key takes over when all have known it for `jwks_max_age`, and the old one verifies on until every
 ///   token that it may have signed has expired by every clock within the allowed drift.
 /// * A key that is older than `key_lifetime`, or published in the future, gets a successor.
 /// * Keys of an algorithm that the configuration no longer names sign no more.
-pub fn advance(keys: &[OwnKey], around: &Surroundings<'_>) -> Vec<KeyStep> {
-    let algorithm = around.algorithm;
-    let (gone, standing): (Vec<_>, Vec<_>) = of(keys, algorithm).partition(|key| is_gone(key, around));
-    let mut steps = gone.into_iter().map(|key| KeyStep::Forget(key.kid())).collect::<Vec<_>>();
-    if !around.config.tokens.signs_with(algorithm) {
-        steps.extend(standing.into_iter().filter_map(|key| give_up(key, around)));
+pub fn advance(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep> {
+    let algorithm = context.algorithm;
+    let (obsolete, remaining): (Vec<_>, Vec<_>) =
+        keys_for(keys, algorithm).partition(|key| is_obsolete(key, context));
+    let mut steps = obsolete.into_iter().map(|key| KeyStep::Forget(key.kid())).collect::<Vec<_>>();
+    if !context.config.tokens.signs_with(algorithm) {
+        steps.extend(remaining.into_iter().filter_map(|key| phase_out(key, context)));
         return steps;
     }
-    let active = active(&standing);
-    let upcoming = standing.iter().copied().filter(|key| key.published.stage == KeyStage::Upcoming);
+    let active = active(&remaining);
+    let upcoming = remaining.iter().copied().filter(|key| key.published.stage == KeyStage::Upcoming);
     let upcoming = oldest_first(upcoming);
 
-    steps.extend(upcoming.iter().filter_map(|key| acknowledge(key, around)));
-    let surplus = standing.iter().copied().filter(|key| {
+    steps.extend(upcoming.iter().filter_map(|key| acknowledge(key, context)));
+    let surplus = remaining.iter().copied().filter(|key| {
         key.published.stage == KeyStage::Active && active.is_some_and(|active| active.kid() != key.kid())
     });
-    steps.extend(surplus.map(|key| retire(key, around)));
+    steps.extend(surplus.map(|key| retire(key, context)));
 
-    match (active, upcoming.iter().find(|key| may_activate(key, active.is_some(), around))) {
-        (Some(active), Some(successor)) => steps.extend([retire(active, around), KeyStep::Activate(successor.kid())]),
+    match (active, upcoming.iter().find(|key| may_activate(key, active.is_some(), context))) {
+        (Some(active), Some(successor)) => {
+            steps.extend([retire(active, context), KeyStep::Activate(successor.kid())])
+        }
         (None, Some(first)) => steps.push(KeyStep::Activate(first.kid())),
         (_, None) => {}
     }
-    let is_overdue = active.is_none_or(|active| is_overdue(active, around));
-    if is_overdue && upcoming.is_empty() && standing.len() < max_keys(algorithm) {
+    let is_overdue = active.is_none_or(|active| is_overdue(active, context));
+    if is_overdue && upcoming.is_empty() && remaining.len() < max_keys(algorithm) {
         steps.push(KeyStep::Mint(algorithm));
     }
     steps
@@ -107,14 +112,14 @@ pub fn max_keys(algorithm: JwsAlgorithm) -> usize {
     }
 }
 
-/// An administrator's rotation: mint now, unless a successor is on its way already or there is no room for one.
+/// Plans a manual rotation: generates a key now, unless one is already upcoming or the key limit is reached.
 pub fn rotate(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<KeyStep> {
-    let is_under_way = of(keys, algorithm).any(|key| key.published.stage == KeyStage::Upcoming);
-    let has_room = of(keys, algorithm).count() < max_keys(algorithm);
+    let is_under_way = keys_for(keys, algorithm).any(|key| key.published.stage == KeyStage::Upcoming);
+    let has_room = keys_for(keys, algorithm).count() < max_keys(algorithm);
     (!is_under_way && has_room).then_some(KeyStep::Mint(algorithm))
 }
 
-/// Takes one step. Returns false if it has to be taken later, because the new key is still being made.
+/// Applies one step. Returns false if it must be retried, because the new key is still being generated.
 pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) -> bool {
     let set = |keys: &mut Vec<OwnKey>, kid: &str, change: &dyn Fn(&mut OwnKey)| {
         keys.iter_mut().filter(|key| *key.published.kid == *kid).for_each(change);
@@ -140,9 +145,9 @@ fn revive(keys: &mut [OwnKey]) -> bool {
 }
 
 /// The key that signs with an algorithm: the active key, if there is one.
-pub fn signing(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<&OwnKey> {
-    let standing = of(keys, algorithm).collect::<Vec<_>>();
-    active(&standing)
+pub fn active_key(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<&OwnKey> {
+    let remaining = keys_for(keys, algorithm).collect::<Vec<_>>();
+    active(&remaining)
 }
 
 impl OwnKey {
@@ -163,8 +168,8 @@ impl OwnKey {
     /// A key from its durable parts; `None` if they do not belong together.
     pub fn restore(crypto: &Crypto, private: Zeroizing<Vec<u8>>, published: PublishedKey) -> Option<OwnKey> {
         let key = crypto.jws_key(published.algorithm(), &private)?;
-        let belongs = key.public() == published.public && thumbprint(&published.public) == *published.kid;
-        belongs.then_some(OwnKey { published, private, key, acknowledged: None })
+        let is_consistent = key.public() == published.public && thumbprint(&published.public) == *published.kid;
+        is_consistent.then_some(OwnKey { published, private, key, acknowledged: None })
     }
 
     /// The signer of access tokens for this key; `None` unless it is an ES256 key.
@@ -189,13 +194,13 @@ fn access_header(kid: &str) -> String {
     URL_SAFE_NO_PAD.encode(format!(r#"{{"typ":"at+jwt","alg":"ES256","kid":"{kid}"}}"#))
 }
 
-fn of(keys: &[OwnKey], algorithm: JwsAlgorithm) -> impl Iterator<Item = &OwnKey> {
+fn keys_for(keys: &[OwnKey], algorithm: JwsAlgorithm) -> impl Iterator<Item = &OwnKey> {
     keys.iter().filter(move |key| key.published.algorithm() == algorithm)
 }
 
 /// The key that signs. If several are active, it is the newest, and the others are surplus.
-fn active<'a>(standing: &[&'a OwnKey]) -> Option<&'a OwnKey> {
-    let active = standing.iter().copied().filter(|key| key.published.stage == KeyStage::Active);
+fn active<'a>(remaining: &[&'a OwnKey]) -> Option<&'a OwnKey> {
+    let active = remaining.iter().copied().filter(|key| key.published.stage == KeyStage::Active);
     active.max_by_key(|key| (key.published.published, key.kid()))
 }
 
@@ -205,46 +210,47 @@ fn oldest_first<'a>(keys: impl Iterator<Item = &'a OwnKey>) -> Vec<&'a OwnKey> {
     keys
 }
 
-fn is_gone(key: &OwnKey, around: &Surroundings<'_>) -> bool {
-    let is_retired = matches!(key.published.stage, KeyStage::Retiring(until) if until <= around.now.wall);
-    is_retired || (around.is_withdrawn)(&key.published.kid)
+fn is_obsolete(key: &OwnKey, context: &RotationContext<'_>) -> bool {
+    let is_retired = matches!(key.published.stage, KeyStage::Retiring(until) if until <= context.now.wall);
+    is_retired || (context.is_withdrawn)(&key.published.kid)
 }
 
-fn acknowledge(key: &OwnKey, around: &Surroundings<'_>) -> Option<KeyStep> {
-    let is_known = (around.peers_know)(&key.published.kid);
-    let since = is_known.then_some(around.now.tick);
+fn acknowledge(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
+    let is_known = (context.peers_know)(&key.published.kid);
+    let since = is_known.then_some(context.now.tick);
     (is_known != key.acknowledged.is_some()).then(|| KeyStep::Acknowledge(key.kid(), since))
 }
 
-fn may_activate(key: &OwnKey, is_successor: bool, around: &Surroundings<'_>) -> bool {
-    let waited = |since: Tick| around.now.tick.since(since) >= around.config.tokens.jwks_max_age;
-    let known = (around.peers_know)(&key.published.kid) && (!is_successor || key.acknowledged.is_some_and(waited));
+fn may_activate(key: &OwnKey, is_successor: bool, context: &RotationContext<'_>) -> bool {
+    let waited = |since: Tick| context.now.tick.since(since) >= context.config.tokens.jwks_max_age;
+    let known = (context.peers_know)(&key.published.kid) && (!is_successor || key.acknowledged.is_some_and(waited));
     known || mutants::on(Mutant::SignBeforePublish)
 }
 
-fn retire(key: &OwnKey, around: &Surroundings<'_>) -> KeyStep {
+fn retire(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {
     if mutants::on(Mutant::KeyForgottenEarly) {
-        return KeyStep::Retire(key.kid(), around.now.wall);
+        return KeyStep::Retire(key.kid(), context.now.wall);
     }
-    let last = around.now.wall.after(MAX_ACCESS_TTL);
-    KeyStep::Retire(key.kid(), last.after(around.config.gossip.max_clock_drift * 2))
+    let last = context.now.wall.after(MAX_ACCESS_TTL);
+    // The last token must have expired on every clock within the allowed drift.
+    KeyStep::Retire(key.kid(), last.after(context.config.gossip.max_clock_drift * 2))
 }
 
-/// What becomes of a key of an algorithm that is no longer wanted.
-fn give_up(key: &OwnKey, around: &Surroundings<'_>) -> Option<KeyStep> {
+/// Returns the next step for a key whose algorithm is no longer configured.
+fn phase_out(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
     match key.published.stage {
         KeyStage::Upcoming => Some(KeyStep::Forget(key.kid())),
-        KeyStage::Active => Some(retire(key, around)),
+        KeyStage::Active => Some(retire(key, context)),
         KeyStage::Retiring(_) => None,
     }
 }
 
 /// Whether a key needs a successor. A key with a future date was made by a clock that has jumped back since, so its age is unknown, and it needs
 /// one, too.
-fn is_overdue(key: &OwnKey, around: &Surroundings<'_>) -> bool {
-    let (now, published) = (around.now.wall, key.published.published);
-    let is_from_future = published > now.after(around.config.gossip.max_clock_drift);
-    is_from_future || published.after(around.config.tokens.key_lifetime) <= now
+fn is_overdue(key: &OwnKey, context: &RotationContext<'_>) -> bool {
+    let (now, published) = (context.now.wall, key.published.published);
+    let is_from_future = published > now.after(context.config.gossip.max_clock_drift);
+    is_from_future || published.after(context.config.tokens.key_lifetime) <= now
 }
 
 impl fmt::Debug for OwnKey {
@@ -252,3 +258,7 @@ impl fmt::Debug for OwnKey {
         f.debug_struct("OwnKey").field("published", &self.published).finish_non_exhaustive()
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{RotationContext as Surroundings, active_key as signing};

@@ -1,4 +1,4 @@
-//! Signing keys as JSON Web Keys (RFC 7517), and their names by RFC 7638.
+//! Encodes signing keys as JWKs (RFC 7517), and computes their thumbprints (RFC 7638).
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -11,8 +11,9 @@ const EXPONENT: [u8; 3] = [1, 0, 1];
 /// The length of the JSON that is hashed for a thumbprint, enough for most keys.
 const MEMBERS_CHARS: usize = 128;
 
-/// The members that make a public key, in the order of their names: those that RFC 7638, section 3.2 wants hashed.
-pub fn members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
+/// Returns the required JWK members of a public key in lexicographic order, as RFC 7638, section 3.2 specifies for
+/// hashing.
+pub fn jwk_members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
     let encoded = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     match key {
         JwsPublicKey::Es256(point) => {
@@ -32,7 +33,7 @@ pub fn members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
 /// The RFC 7638 thumbprint of a key with SHA-256, base64url: its `kid`.
 pub fn thumbprint(key: &JwsPublicKey) -> String {
     let mut json = String::with_capacity(MEMBERS_CHARS);
-    for (name, value) in members(key) {
+    for (name, value) in jwk_members(key) {
         json.push(if json.is_empty() { '{' } else { ',' });
         // Neither names nor values have characters that JSON would escape.
         json.extend(["\"", name, "\":\"", &value, "\""]);

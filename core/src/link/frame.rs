@@ -5,7 +5,7 @@ use std::fmt;
 
 use crate::crdt::{Incarnation, NodeId};
 
-/// Bytes of each frame.
+/// The length of each handshake frame.
 pub const FRAME_BYTES: usize = 128;
 /// Length of the message authentication code at the end of a frame. It covers all bytes before it.
 pub(super) const MAC_BYTES: usize = 32;
@@ -17,7 +17,7 @@ pub type HandshakeFrame = [u8; FRAME_BYTES];
 /// The message authentication code of a frame; all zeros if the frame has none.
 pub(super) type Mac = [u8; MAC_BYTES];
 
-/// The outcome of a handshake, which the called side puts into its answer. The codes and names never change.
+/// The result of a handshake, as sent by the responder. The codes and names are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
     /// The link is open.
@@ -35,7 +35,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// All statuses. The byte of each is its position in this list, plus one, so that zeros are no status.
+    /// All statuses. Each is encoded as its index plus one, so that a zero byte is never a valid status.
     pub const ALL: [Status; 6] = [
         Status::Ok,
         Status::UnknownCommand,
@@ -68,7 +68,7 @@ impl fmt::Display for Status {
     }
 }
 
-/// The first frame of the handshake, in which the calling side identifies itself.
+/// The first frame of the handshake, in which the initiator identifies itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub cluster: [u8; 16],
@@ -93,7 +93,7 @@ impl Hello {
     pub fn read(frame: &HandshakeFrame) -> Option<Hello> {
         let id = |at: usize| std::array::from_fn(|i| frame[at + i]);
         let hello =
-            Hello { cluster: id(8), from: NodeId(id(24)), to: NodeId(id(40)), incarnation: incarnation_in(frame) };
+            Hello { cluster: id(8), from: NodeId(id(24)), to: NodeId(id(40)), incarnation: read_incarnation(frame) };
         (frame[0] == VERSION).then_some(hello)
     }
 }
@@ -108,19 +108,19 @@ pub(super) fn answer(status: Status, incarnation: Incarnation) -> HandshakeFrame
 }
 
 /// The status in an answer. A status that this build does not know is a refusal.
-pub(super) fn status_in(answer: &HandshakeFrame) -> Status {
+pub(super) fn read_status(answer: &HandshakeFrame) -> Status {
     let known = Status::ALL.into_iter().find(|status| status.byte() == answer[1]);
     known.filter(|_| answer[0] == VERSION).unwrap_or(Status::UnknownCommand)
 }
 
-pub(super) fn incarnation_in(frame: &HandshakeFrame) -> Incarnation {
+pub(super) fn read_incarnation(frame: &HandshakeFrame) -> Incarnation {
     Incarnation(u64::from_be_bytes(std::array::from_fn(|i| frame[56 + i])))
 }
 
 /// Splits a frame into the bytes that the MAC covers, and the MAC.
 pub(super) fn split(frame: &HandshakeFrame) -> (&[u8; FRAME_BYTES - MAC_BYTES], &Mac) {
-    let (said, mac) = frame.split_first_chunk().expect("a frame is longer than its code");
-    (said, mac.try_into().expect("the code is the rest"))
+    let (payload, mac) = frame.split_first_chunk().expect("a frame is longer than its code");
+    (payload, mac.try_into().expect("the code is the rest"))
 }
 
 pub(super) fn with_mac(mut frame: HandshakeFrame, mac: &Mac) -> HandshakeFrame {

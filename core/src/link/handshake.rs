@@ -1,4 +1,4 @@
-//! The handshake: the calling side sends a hello, and the called side checks it and answers.
+//! The replica link handshake: the initiator sends a hello, and the responder verifies it and replies.
 
 use super::frame::{self, HandshakeFrame, Hello, Status};
 use super::secret::{Direction, Secret, SecretProof, Secrets};
@@ -23,16 +23,16 @@ pub struct Party<'a> {
     pub exporter: [u8; 32],
 }
 
-/// A peer with which the link is open.
+/// A peer that has completed the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Met {
-    /// The incarnation that it said.
+pub struct AuthenticatedPeer {
+    /// The incarnation that the peer reported.
     pub incarnation: Incarnation,
-    /// How it proved itself.
+    /// The link secret that the peer proved, if any.
     pub proof: SecretProof,
 }
 
-/// The calling side while it waits for the answer.
+/// The initiator's state while it waits for the reply.
 pub struct Initiator<'a>(Party<'a>);
 
 impl<'a> Party<'a> {
@@ -42,8 +42,8 @@ impl<'a> Party<'a> {
         own < peer
     }
 
-    /// The hello, and the state that waits for the answer. The calling side proves itself first, so the called side
-    /// reveals nothing to strangers.
+    /// Returns the hello frame and the state that awaits the reply. The initiator authenticates first, so the
+    /// responder reveals nothing to an unauthenticated peer.
     pub fn hello(self) -> (HandshakeFrame, Initiator<'a>) {
         let Party { secrets, cluster, own, incarnation, peer, exporter } = self;
         let hello = Hello { cluster, from: own, to: peer, incarnation };
@@ -52,8 +52,8 @@ impl<'a> Party<'a> {
 
     /// Checks a hello. Returns the answer to send, and the peer or the reason for the refusal. A refusal carries no
     /// MAC.
-    pub fn answer(self, hello: &HandshakeFrame) -> (HandshakeFrame, Result<Met, Status>) {
-        match self.judge(hello) {
+    pub fn answer(self, hello: &HandshakeFrame) -> (HandshakeFrame, Result<AuthenticatedPeer, Status>) {
+        match self.verify_hello(hello) {
             Ok((incarnation, secret)) => {
                 let frame = frame::answer(Status::Ok, self.incarnation);
                 let frame = match secret {
@@ -62,37 +62,40 @@ impl<'a> Party<'a> {
                     Some(secret) => secret.sign(Direction::Answer, &self.exporter, frame),
                     None => frame,
                 };
-                (frame, Ok(Met { incarnation, proof: SecretProof::by(secret) }))
+                (frame, Ok(AuthenticatedPeer { incarnation, proof: SecretProof::from_secret(secret) }))
             }
             Err(status) => (frame::answer(status, Incarnation(0)), Err(status)),
         }
     }
 
-    fn judge(&self, frame: &HandshakeFrame) -> Result<(Incarnation, Option<&'a Secret>), Status> {
+    fn verify_hello(&self, frame: &HandshakeFrame) -> Result<(Incarnation, Option<&'a Secret>), Status> {
         let hello = Hello::read(frame).ok_or(Status::UnknownCommand)?;
         if hello.cluster != self.cluster {
             return Err(Status::ClusterMismatch);
         }
-        let are_others = (hello.from, hello.to) != (self.peer, self.own) && !on(Mutant::LinkIdsUnread);
-        if are_others || !Party::calls(self.peer, self.own) {
+        let ids_differ = (hello.from, hello.to) != (self.peer, self.own) && !on(Mutant::LinkIdsUnread);
+        if ids_differ || !Party::calls(self.peer, self.own) {
             return Err(Status::DirectionalRule);
         }
-        let secret = self.secrets.judge(Direction::Hello, &self.exporter, frame)?;
+        let secret = self.secrets.verify_frame(Direction::Hello, &self.exporter, frame)?;
         Ok((hello.incarnation, secret))
     }
 }
 
 impl Initiator<'_> {
-    /// Reads the answer.
+    /// Verifies the responder's reply.
     ///
     /// # Errors
-    /// The status with which the other side refused, or the reason why its own code is not accepted.
-    pub fn take(self, answer: &HandshakeFrame) -> Result<Met, Status> {
+    /// Returns the status with which the responder refused, or the reason why its MAC was rejected.
+    pub fn take(self, answer: &HandshakeFrame) -> Result<AuthenticatedPeer, Status> {
         let Initiator(party) = self;
-        match frame::status_in(answer) {
+        match frame::read_status(answer) {
             Status::Ok => {
-                let secret = party.secrets.judge(Direction::Answer, &party.exporter, answer)?;
-                Ok(Met { incarnation: frame::incarnation_in(answer), proof: SecretProof::by(secret) })
+                let secret = party.secrets.verify_frame(Direction::Answer, &party.exporter, answer)?;
+                Ok(AuthenticatedPeer {
+                    incarnation: frame::read_incarnation(answer),
+                    proof: SecretProof::from_secret(secret),
+                })
             }
             refused => Err(refused),
         }

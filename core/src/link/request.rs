@@ -16,12 +16,12 @@ const NO_EXPORTER: [u8; 32] = [0; 32];
 
 /// Stands for the receiving node while a new node does not know the id of any member: when it joins with a Kerberos ticket, or as a
 /// Kubernetes pod.
-pub const NO_NAME: [u8; 16] = [0; 16];
+pub const UNKNOWN_RECIPIENT: [u8; 16] = [0; 16];
 
 /// The destination of a request. The MAC covers the destination, so it is valid for no other node or path.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'a> {
-    /// The id of the receiving node. A node that joins knows no ids yet, and uses the fingerprint in its invitation, or [`NO_NAME`].
+pub struct RequestTarget<'a> {
+    /// The id of the receiving node. A node that joins knows no ids yet, and uses the fingerprint in its invitation, or [`UNKNOWN_RECIPIENT`].
     pub to: [u8; 16],
     /// The path.
     pub path: &'a str,
@@ -29,34 +29,34 @@ pub struct Place<'a> {
 
 /// The header of a request that was sent, to check the response against.
 #[derive(Clone, Debug)]
-pub struct Asked {
+pub struct RequestProof {
     header: [u8; HEADER_BYTES],
     secrets: Secrets,
 }
 
 /// A request whose header proved the secret.
-pub struct Admitted {
+pub struct VerifiedRequest {
     digest: [u8; 32],
     mac: Mac,
     secret: Secret,
 }
 
-impl Place<'_> {
+impl RequestTarget<'_> {
     /// The bytes that the MAC covers. All parts but the last have a fixed length, so they are unambiguous.
-    fn with(&self, digest: &[u8; 32]) -> Vec<u8> {
+    fn mac_input(&self, digest: &[u8; 32]) -> Vec<u8> {
         [&digest[..], &self.to, self.path.as_bytes()].concat()
     }
 }
 
 impl Secrets {
     /// The proof for a request with this body; `None` if this node uses no link secret.
-    pub fn asks(&self, place: Place<'_>, body: &[u8]) -> Option<Asked> {
+    pub fn sign_request(&self, target: RequestTarget<'_>, body: &[u8]) -> Option<RequestProof> {
         let digest = Sha256::digest(body).into();
-        let mac = self.known().next()?.mac(Direction::Request, &NO_EXPORTER, &place.with(&digest));
+        let mac = self.accepted().next()?.mac(Direction::Request, &NO_EXPORTER, &target.mac_input(&digest));
         let mut header = [0; HEADER_BYTES];
         header[..32].copy_from_slice(&digest);
         header[32..].copy_from_slice(&mac);
-        Some(Asked { header, secrets: self.clone() })
+        Some(RequestProof { header, secrets: self.clone() })
     }
 
     /// Checks the header of a request to this destination. Returns `None` if the header proves nothing and the secret is not required.
@@ -64,8 +64,8 @@ impl Secrets {
     /// # Errors
     /// Only where the secret is required: [`Status::AuthRequired`] without a header, [`Status::MacMismatch`] for a header with a wrong
     /// code.
-    pub fn admit(&self, place: Place<'_>, header: Option<&[u8]>) -> Result<Option<Admitted>, Status> {
-        let admitted = header.ok_or(Status::AuthRequired).and_then(|header| self.read(place, header));
+    pub fn admit(&self, target: RequestTarget<'_>, header: Option<&[u8]>) -> Result<Option<VerifiedRequest>, Status> {
+        let admitted = header.ok_or(Status::AuthRequired).and_then(|header| self.verify_header(target, header));
         match admitted {
             Ok(admitted) => Ok(Some(admitted)),
             Err(status) if self.mode() == Mode::Required => Err(status),
@@ -73,16 +73,16 @@ impl Secrets {
         }
     }
 
-    fn read(&self, place: Place<'_>, header: &[u8]) -> Result<Admitted, Status> {
+    fn verify_header(&self, target: RequestTarget<'_>, header: &[u8]) -> Result<VerifiedRequest, Status> {
         let header: &[u8; HEADER_BYTES] = header.try_into().map_err(|_| Status::MacMismatch)?;
         let (digest, mac) = header.split_first_chunk::<32>().expect("a header is longer");
         let mac = mac.try_into().expect("the code is the rest");
-        let secret = self.prover(Direction::Request, &NO_EXPORTER, &place.with(digest), mac);
-        Ok(Admitted { digest: *digest, mac: *mac, secret: secret.ok_or(Status::MacMismatch)?.clone() })
+        let secret = self.find_signer(Direction::Request, &NO_EXPORTER, &target.mac_input(digest), mac);
+        Ok(VerifiedRequest { digest: *digest, mac: *mac, secret: secret.ok_or(Status::MacMismatch)?.clone() })
     }
 }
 
-impl Admitted {
+impl VerifiedRequest {
     /// The SHA-256 that the body must have.
     pub fn digest(&self) -> [u8; 32] {
         self.digest
@@ -90,12 +90,12 @@ impl Admitted {
 
     /// The header of the response. It is made with the secret that the request used, and is valid only for this response to this
     /// request.
-    pub fn answers(&self, answer: &[u8]) -> [u8; MAC_BYTES] {
+    pub fn sign_response(&self, answer: &[u8]) -> [u8; MAC_BYTES] {
         self.secret.mac(Direction::Response, &self.mac, &Sha256::digest(answer))
     }
 }
 
-impl Asked {
+impl RequestProof {
     /// The header of the request.
     pub fn header(&self) -> &[u8; HEADER_BYTES] {
         &self.header
@@ -110,10 +110,10 @@ impl Asked {
         if self.secrets.mode() != Mode::Required {
             return Ok(());
         }
-        let shown = header.ok_or(Status::AuthRequired)?;
+        let presented = header.ok_or(Status::AuthRequired)?;
         let (_, mac) = self.header.split_last_chunk::<32>().expect("a header is longer");
         let digest = Sha256::digest(answer);
-        let is_by = |secret: &Secret| secret.mac(Direction::Response, mac, &digest)[..].ct_eq(shown).into();
-        self.secrets.known().any(is_by).then_some(()).ok_or(Status::MacMismatch)
+        let is_signer = |secret: &Secret| secret.mac(Direction::Response, mac, &digest)[..].ct_eq(presented).into();
+        self.secrets.accepted().any(is_signer).then_some(()).ok_or(Status::MacMismatch)
     }
 }

@@ -12,8 +12,8 @@ use crate::mutants::{Mutant, on};
 /// The minimum length of a secret. A shorter one might be guessed.
 pub const MIN_SECRET_BYTES: usize = 32;
 
-const KEY: &str = "symbolon 2026 secret of the replica link";
-const NAME: &[u8] = b"symbolon link name of a key";
+const KDF_CONTEXT: &str = "symbolon 2026 secret of the replica link";
+const SECRET_ID_LABEL: &[u8] = b"symbolon link name of a key";
 
 /// A secret that all members share. Only the key that is derived from it is kept, and wiped when dropped.
 #[derive(Clone)]
@@ -31,8 +31,8 @@ pub enum Mode {
     Required,
 }
 
-/// The secrets that are accepted. The previous one stays valid beside the current one, so that a cluster can change its secret
-/// without a pause.
+/// The accepted link secrets. The previous one remains valid, so that a cluster can rotate its secret without
+/// downtime.
 #[derive(Clone, Debug, Default)]
 pub struct Secrets {
     mode: Mode,
@@ -40,16 +40,16 @@ pub struct Secrets {
     previous: Option<Secret>,
 }
 
-/// Why secrets cannot be used.
+/// An invalid link secret configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SecretFlaw {
-    /// It might be guessed.
+pub enum InvalidSecret {
+    /// The secret is shorter than [`MIN_SECRET_BYTES`].
     #[error("the link secret is shorter than {MIN_SECRET_BYTES} bytes: generate one with `symbolon node secret`")]
     Short,
-    /// There is none.
+    /// A current secret is required, but none is configured.
     #[error("this link mode requires a secret, but none is configured: generate one with `symbolon node secret`")]
     Missing,
-    /// Nothing would change.
+    /// The previous secret equals the current one.
     #[error("the previous link secret is the same as the current one: remove it once all nodes have the new secret")]
     Same,
 }
@@ -71,16 +71,16 @@ impl Secret {
     /// Derives the key from the text of a secret.
     ///
     /// # Errors
-    /// [`SecretFlaw::Short`].
-    pub fn new(text: &[u8]) -> Result<Secret, SecretFlaw> {
+    /// [`InvalidSecret::Short`].
+    pub fn new(text: &[u8]) -> Result<Secret, InvalidSecret> {
         match text.len() < MIN_SECRET_BYTES {
-            true => Err(SecretFlaw::Short),
-            false => Ok(Secret(Zeroizing::new(blake3::derive_key(KEY, text)))),
+            true => Err(InvalidSecret::Short),
+            false => Ok(Secret(Zeroizing::new(blake3::derive_key(KDF_CONTEXT, text)))),
         }
     }
 
-    /// The message authentication code of `said`. All parts before it have a fixed length, so the input is unambiguous.
-    pub(super) fn mac(&self, direction: Direction, exporter: &[u8; 32], said: &[u8]) -> Mac {
+    /// Computes the MAC of a payload. All preceding inputs have a fixed length, so the encoding is unambiguous.
+    pub(super) fn mac(&self, direction: Direction, exporter: &[u8; 32], payload: &[u8]) -> Mac {
         let tag: &[u8; 8] = match direction {
             Direction::Hello => b"hello\0\0\0",
             Direction::Answer => b"answer\0\0",
@@ -88,21 +88,21 @@ impl Secret {
             Direction::Response => b"response",
         };
         let exporter = if on(Mutant::ExporterUnbound) { &[0; 32] } else { exporter };
-        *blake3::Hasher::new_keyed(&self.0).update(tag).update(exporter).update(said).finalize().as_bytes()
+        *blake3::Hasher::new_keyed(&self.0).update(tag).update(exporter).update(payload).finalize().as_bytes()
     }
 
     /// Puts a MAC into the frame.
     pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
-        let (said, _) = frame::split(&frame);
-        frame::with_mac(frame, &self.mac(direction, exporter, said))
+        let (payload, _) = frame::split(&frame);
+        frame::with_mac(frame, &self.mac(direction, exporter, payload))
     }
 
-    fn is(&self, other: &Secret) -> bool {
+    fn equals(&self, other: &Secret) -> bool {
         self.0.ct_eq(&*other.0).into()
     }
 
     fn proof(&self) -> SecretProof {
-        let hash = blake3::keyed_hash(&self.0, NAME);
+        let hash = blake3::keyed_hash(&self.0, SECRET_ID_LABEL);
         SecretProof(Some(std::array::from_fn(|i| hash.as_bytes()[i])))
     }
 }
@@ -115,7 +115,7 @@ impl fmt::Debug for Secret {
 
 impl SecretProof {
     /// The proof of a peer that used this secret, or none.
-    pub(super) fn by(secret: Option<&Secret>) -> SecretProof {
+    pub(super) fn from_secret(secret: Option<&Secret>) -> SecretProof {
         secret.map_or(SecretProof(None), Secret::proof)
     }
 
@@ -135,61 +135,61 @@ impl Secrets {
     /// The secrets for a mode. A previous secret needs a current one beside it.
     ///
     /// # Errors
-    /// [`SecretFlaw::Missing`] or [`SecretFlaw::Same`].
-    pub fn new(mode: Mode, current: Option<Secret>, previous: Option<Secret>) -> Result<Secrets, SecretFlaw> {
+    /// [`InvalidSecret::Missing`] or [`InvalidSecret::Same`].
+    pub fn new(mode: Mode, current: Option<Secret>, previous: Option<Secret>) -> Result<Secrets, InvalidSecret> {
         match (&current, &previous) {
-            (Some(current), Some(previous)) if current.is(previous) => Err(SecretFlaw::Same),
-            (None, Some(_)) => Err(SecretFlaw::Missing),
-            (None, None) if mode != Mode::Off => Err(SecretFlaw::Missing),
+            (Some(current), Some(previous)) if current.equals(previous) => Err(InvalidSecret::Same),
+            (None, Some(_)) => Err(InvalidSecret::Missing),
+            (None, None) if mode != Mode::Off => Err(InvalidSecret::Missing),
             _ => Ok(Secrets { mode, current, previous }),
         }
     }
 
     /// Returns true if a link that was opened with this proof would still be accepted.
-    pub fn still_take(&self, proof: SecretProof) -> bool {
+    pub fn still_accepts(&self, proof: SecretProof) -> bool {
         match (self.mode, proof.0) {
             (Mode::Off, _) | (Mode::Permissive, None) => true,
             _ if on(Mutant::WithdrawnSecretKept) => true,
             (Mode::Required, None) => false,
-            (Mode::Permissive | Mode::Required, Some(_)) => self.known().any(|secret| secret.proof() == proof),
+            (Mode::Permissive | Mode::Required, Some(_)) => self.accepted().any(|secret| secret.proof() == proof),
         }
     }
 
     /// Puts a MAC into the frame, made with the current secret. Changes nothing if there is no secret.
     pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
-        match self.known().next() {
+        match self.accepted().next() {
             Some(secret) => secret.sign(direction, exporter, frame),
             None => frame,
         }
     }
 
     /// Checks the MAC of a frame. Returns the secret that made it, or `None` if the frame has no MAC and needs none.
-    pub(super) fn judge(
+    pub(super) fn verify_frame(
         &self,
         direction: Direction,
         exporter: &[u8; 32],
         frame: &HandshakeFrame,
     ) -> Result<Option<&Secret>, Status> {
-        let (said, shown) = frame::split(frame);
+        let (payload, presented) = frame::split(frame);
         match self.mode {
             Mode::Off => return Ok(None),
-            Mode::Permissive if *shown == [0; MAC_BYTES] => return Ok(None),
-            Mode::Required if *shown == [0; MAC_BYTES] && on(Mutant::UnprovedLetIn) => return Ok(None),
-            Mode::Required if *shown == [0; MAC_BYTES] => return Err(Status::AuthRequired),
+            Mode::Permissive if *presented == [0; MAC_BYTES] => return Ok(None),
+            Mode::Required if *presented == [0; MAC_BYTES] && on(Mutant::UnprovedLetIn) => return Ok(None),
+            Mode::Required if *presented == [0; MAC_BYTES] => return Err(Status::AuthRequired),
             Mode::Permissive | Mode::Required => {}
         }
-        self.prover(direction, exporter, said, shown).map(Some).ok_or(Status::MacMismatch)
+        self.find_signer(direction, exporter, payload, presented).map(Some).ok_or(Status::MacMismatch)
     }
 
     /// The secret that made this MAC, if it is a known one.
-    pub(super) fn prover(
+    pub(super) fn find_signer(
         &self,
         direction: Direction,
         exporter: &[u8; 32],
-        said: &[u8],
-        shown: &Mac,
+        payload: &[u8],
+        presented: &Mac,
     ) -> Option<&Secret> {
-        self.known().find(|secret| secret.mac(direction, exporter, said).ct_eq(shown).into())
+        self.accepted().find(|secret| secret.mac(direction, exporter, payload).ct_eq(presented).into())
     }
 
     /// Whether the secret is required, accepted or unused.
@@ -198,7 +198,7 @@ impl Secrets {
     }
 
     /// The current secret, then the previous one; none while the mode is off.
-    pub(super) fn known(&self) -> impl Iterator<Item = &Secret> {
+    pub(super) fn accepted(&self) -> impl Iterator<Item = &Secret> {
         let previous = self.previous.iter().filter(|_| !on(Mutant::PreviousSecretRefused));
         self.current.iter().chain(previous).filter(|_| self.mode != Mode::Off)
     }

@@ -1,23 +1,24 @@
-//! What users change about their own sign-in: password, authenticator app, passkeys, recovery codes. A change requires
-//! a full sign-in within the last minutes. Each change except a new passkey ends the user's other sessions and tokens,
-//! and the browser that made it goes on with a session of its own.
+//! Self-service changes to a user's credentials: password, authenticator app, passkeys and recovery codes.
+//!
+//! A change requires a recent sign-in with all factors. Every change except adding a passkey revokes the user's
+//! sessions and tokens, and the browser that made it receives a new session.
 
 use data_encoding::BASE32_NOPAD;
 use minicbor::{Decode, Encode};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
+use super::encrypted;
 use super::enrolment;
 use super::passkey::{self, Ceremony};
-use super::password::{LoggedIn, LoginFault};
-use super::sealed;
-use super::second::use_code;
+use super::password::{IssuedSession, LoginFault};
+use super::second_factor::use_code;
 use super::session::{self, Session};
 use super::totp;
-use super::webauthn::{self, Answer, Made};
-use crate::ask::{Change, Context, Decided, Decision, Receipt, Revocation, Stop, Work};
+use super::webauthn::{self, PublicKeyCredential, RegisteredCredential};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Receipt, Revocation, Work};
 use crate::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, ImportedPassword, MAX_PASSKEYS, Passkey, RecoveryCodes,
     Rejection, ResetCounts, Sub, TotpKey, UpstreamIdentity, View,
@@ -26,18 +27,18 @@ use crate::time::Wall;
 use crate::uri;
 
 /// After a sign-in, a user may change their password and factors for this long.
-const FRESH_MS: u64 = 5 * 60 * 1000;
+const RECENT_SIGN_IN_MS: u64 = 5 * 60 * 1000;
 /// The minimum length of a password that a user chooses, unless a policy raises it.
 pub const MIN_PASSWORD_CHARS: usize = 12;
-/// Recovery codes that a person gets at once.
-const RECOVERY_CODES: usize = 8;
+/// The number of recovery codes in a set.
+const RECOVERY_CODE_COUNT: usize = 8;
 /// Random bytes of a recovery code.
 const RECOVERY_CODE_BYTES: usize = 10;
 /// An authenticator app has to be set up within this time.
 const SET_UP_TTL_MS: u64 = 15 * 60 * 1000;
-const SET_UP: &[u8] = b"symbolon new authenticator v1";
+const SET_UP_LABEL: &[u8] = b"symbolon new authenticator v1";
 
-/// Why nothing was changed.
+/// The reason why an account change was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccountFault {
     /// The sign-in is too old, or was made without the second factor.
@@ -46,7 +47,7 @@ pub enum AccountFault {
     /// The grace period for setting up a required second factor has ended, or the user's factors were reset.
     #[error("setting up a second factor requires a link from an administrator")]
     LinkRequired,
-    /// A value cannot be taken.
+    /// A field has an invalid value.
     #[error(transparent)]
     Invalid(#[from] Invalid),
     /// A code or a passkey was not accepted, or this node is not ready.
@@ -62,46 +63,46 @@ pub struct ChangePassword {
     pub password: Zeroizing<String>,
 }
 
-/// Makes a secret for an authenticator app. Nothing changes before [`NewAuthenticator`].
+/// Generates a TOTP secret. Nothing is stored until [`ConfirmAuthenticator`].
 pub struct SetUpAuthenticator {
     /// The session of the user.
     pub session: Session,
 }
 
 /// What a user needs to set up an authenticator app.
-pub struct SetUpStarted {
-    /// The secret, as people type it.
+pub struct AuthenticatorSetup {
+    /// The secret in base32, for manual entry.
     pub secret: Zeroizing<String>,
     /// The secret as an `otpauth` URI, for a QR code.
     pub address: Zeroizing<String>,
-    /// What [`NewAuthenticator`] needs.
+    /// The encrypted setup state, to pass to [`ConfirmAuthenticator`].
     pub hidden: Zeroizing<String>,
 }
 
-/// Adds an authenticator app, if it shows the right code.
-pub struct NewAuthenticator {
+/// Stores an authenticator app after verifying its first code.
+pub struct ConfirmAuthenticator {
     /// The session of the user.
     pub session: Session,
-    /// [`SetUpStarted::hidden`].
+    /// [`AuthenticatorSetup::hidden`].
     pub hidden: Zeroizing<String>,
     /// The code that the authenticator app shows.
     pub code: String,
 }
 
-/// Makes new recovery codes; the former ones are void. From then on a password alone opens no session.
+/// Replaces the user's recovery codes. Afterward, a password alone is not enough to sign in.
 pub struct NewRecoveryCodes {
     /// The session of the user.
     pub session: Session,
 }
 
 /// Turns the second factor off: removes the authenticator app and the recovery codes.
-pub struct StopSecondFactor {
+pub struct DisableSecondFactor {
     /// The session of the user.
     pub session: Session,
 }
 
-/// Asks a browser to make a passkey. Nothing changes before [`AddPasskey`].
-pub struct NewPasskey {
+/// Returns the options with which a browser creates a passkey. Nothing is stored until [`AddPasskey`].
+pub struct BeginPasskeyRegistration {
     /// The session of the user.
     pub session: Session,
 }
@@ -110,10 +111,10 @@ pub struct NewPasskey {
 pub struct AddPasskey {
     /// The session of the user.
     pub session: Session,
-    /// What the user calls it.
+    /// The user's name for the passkey.
     pub name: String,
-    /// The browser's answer.
-    pub answer: Answer,
+    /// The browser's WebAuthn response.
+    pub answer: PublicKeyCredential,
 }
 
 /// Removes a passkey.
@@ -124,8 +125,8 @@ pub struct RemovePasskey {
     pub credential: Vec<u8>,
 }
 
-/// Removes the link to an account at an upstream provider, which then signs this user in no longer.
-pub struct UntieUpstream {
+/// Unlinks an upstream account, so that it can no longer sign this user in.
+pub struct UnlinkUpstream {
     /// The session of the user.
     pub session: Session,
     /// The id of the account.
@@ -134,36 +135,36 @@ pub struct UntieUpstream {
 
 /// Opens a new session for a browser whose user has just changed something, which ended the former one. It does not
 /// validate the former session, so it is for this purpose only.
-pub struct ContinueAfter {
+pub struct ReissueSession {
     /// The former session.
     pub session: Session,
     /// The receipt of the change. A revocation after that change also applies to the new session.
     pub receipt: Receipt,
 }
 
-/// Like [`ContinueAfter`], for a caller that rules out any other request since the change.
+/// Like [`ReissueSession`], for a caller that rules out any other request since the change.
 pub struct ContinueSession {
     /// The former session.
     pub session: Session,
 }
 
-/// Recovery codes, as their owner reads them once.
-pub type Codes = Vec<Zeroizing<String>>;
+/// Plaintext recovery codes, which are shown to the user once.
+pub type PlainRecoveryCodes = Vec<Zeroizing<String>>;
 
-impl From<Invalid> for Stop<AccountFault> {
-    fn from(invalid: Invalid) -> Stop<AccountFault> {
-        Stop::Refused(invalid.into())
+impl From<Invalid> for EarlyExit<AccountFault> {
+    fn from(invalid: Invalid) -> EarlyExit<AccountFault> {
+        EarlyExit::Refused(invalid.into())
     }
 }
 
-impl From<LoginFault> for Stop<AccountFault> {
-    fn from(fault: LoginFault) -> Stop<AccountFault> {
-        Stop::Refused(fault.into())
+impl From<LoginFault> for EarlyExit<AccountFault> {
+    fn from(fault: LoginFault) -> EarlyExit<AccountFault> {
+        EarlyExit::Refused(fault.into())
     }
 }
 
 #[derive(Encode, Decode)]
-struct SetUp {
+struct TotpSetupPayload {
     #[n(0)]
     sub: Sub,
     #[n(1)]
@@ -176,10 +177,12 @@ struct SetUp {
 impl Session {
     /// Whether the user may change their factors and password in this session now.
     pub fn may_change(&self, state: &View, now: Wall) -> bool {
-        self.can_be_fresh() && self.has_all_factors(state) && now.0 < self.authenticated.0.saturating_add(FRESH_MS)
+        self.can_be_fresh()
+            && self.has_all_factors(state)
+            && now.0 < self.authenticated.0.saturating_add(RECENT_SIGN_IN_MS)
     }
 
-    /// Whether the user showed a second factor at this sign-in, or has none.
+    /// Whether the user presented a second factor at this sign-in, or has none.
     pub(super) fn has_all_factors(&self, state: &View) -> bool {
         self.is_mfa() || !state.asks_second_factor(&self.user)
     }
@@ -194,10 +197,10 @@ impl Session {
     }
 
     /// Checks that the session is still valid, and recent enough to change the user's credentials.
-    pub(super) fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
+    pub(super) fn check_recent(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         self.revalidate(on)?;
-        let may = self.may_change(on.state, on.now.wall);
-        if may { Ok(()) } else { Err(AccountFault::SignInAgain) }
+        let is_recent = self.may_change(on.state, on.now.wall);
+        if is_recent { Ok(()) } else { Err(AccountFault::SignInAgain) }
     }
 
     /// Refuses a first factor that a policy requires: only an enrolment may add it.
@@ -205,28 +208,28 @@ impl Session {
         if state.must_enrol(&self.user) { Err(AccountFault::SignInAgain) } else { Ok(()) }
     }
 
-    /// Like [`Session::and_end_all`], for changes that set up a second factor, which may be the user's first.
-    fn and_end_all_for_factor(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
+    /// Like [`Session::with_revocation`], for changes that set up a second factor, which may be the user's first.
+    fn with_factor_revocation(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
         if on.state.has_second_factor(&self.user) {
-            return self.and_end_all(on, changes);
+            return self.with_revocation(on, changes);
         }
         changes.extend(Change::revoke(Revocation::FirstFactor(&self.user), on.state));
         changes
     }
 
-    /// Adds to `changes` the changes that end all sessions and tokens of the user.
-    pub(super) fn and_end_all(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
-        let ends = Change::revoke(Revocation::User(&self.user), on.state).into_iter();
-        changes.extend(ends.filter(|_| !mutants::on(Mutant::NewPasswordEndsNothing)));
+    /// Appends the changes that revoke all of the user's sessions and tokens.
+    pub(super) fn with_revocation(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
+        let revocations = Change::revoke(Revocation::User(&self.user), on.state).into_iter();
+        changes.extend(revocations.filter(|_| !mutants::on(Mutant::NewPasswordEndsNothing)));
         changes
     }
 }
 
 /// Refuses to remove `what` if the user could not sign in without it.
-fn another_way(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
-    let leads_in =
+fn check_not_last_method(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
+    let is_configured =
         |account: &UpstreamIdentity| state.upstreams().any(|upstream| upstream.account_issuer() == account.issuer);
-    let accounts = state.upstream_identities(user).into_iter().filter(|(_, account)| leads_in(account));
+    let accounts = state.upstream_identities(user).into_iter().filter(|(_, account)| is_configured(account));
     let has_password = |one: &Credential| !one.is_in_directory() || state.directory().is_some();
     if state.usable_passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
         return Ok(());
@@ -250,7 +253,7 @@ impl Decision for ChangePassword {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         set_password(on, &self.session, &self.password)
     }
 }
@@ -260,46 +263,46 @@ pub(super) fn set_password(
     on: &Context<'_>,
     session: &Session,
     password: &Zeroizing<String>,
-) -> Decided<(), AccountFault> {
-    session.permit(on)?;
+) -> DecisionResult<(), AccountFault> {
+    session.check_recent(on)?;
     if on.state.credential(&session.user).is_some_and(Credential::is_in_directory) {
-        let right = "your password is managed by your organization's directory: change it there";
-        return Err(Invalid::new("password", right).into());
+        let problem = "your password is managed by your organization's directory: change it there";
+        return Err(Invalid::new("password", problem).into());
     }
     let user = on.state.user(&session.user).ok_or(AccountFault::SignInAgain)?;
     on.state.check_new_password(&session.user, user.profile, password).map_err(Invalid::from)?;
-    let hash = on.known.hashed().ok_or_else(|| Stop::Work(Work::HashPassword { password: password.clone() }))?;
+    let hash = on.known.hashed().ok_or_else(|| EarlyExit::Work(Work::HashPassword { password: password.clone() }))?;
     let credential = Credential::replacement(hash.to_owned(), on.now.wall, session.sub);
     let put = Change::put(session.user.as_str(), &credential)?;
     let imported = Change::remove_if_present::<ImportedPassword>(on.state, &session.user);
-    Ok(((), session.and_end_all(on, std::iter::once(put).chain(imported).collect())))
+    Ok(((), session.with_revocation(on, std::iter::once(put).chain(imported).collect())))
 }
 
 impl Decision for SetUpAuthenticator {
-    type Value = SetUpStarted;
+    type Value = AuthenticatorSetup;
     type Fault = AccountFault;
 
     const NAME: &'static str = "set_up_authenticator";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<SetUpStarted, AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
+        self.session.check_recent(on)?;
         Ok((begin_set_up(on, &self.session.user, self.session.sub)?, Vec::new()))
     }
 }
 
 /// Creates the secret of a new authenticator app.
-pub(super) fn begin_set_up(on: &Context<'_>, user: &str, sub: Sub) -> Result<SetUpStarted, LoginFault> {
+pub(super) fn begin_set_up(on: &Context<'_>, user: &str, sub: Sub) -> Result<AuthenticatorSetup, LoginFault> {
     let secret = on.crypto.bytes::<AUTHENTICATOR_SECRET_BYTES>();
     let expires = Wall(on.now.wall.0.saturating_add(SET_UP_TTL_MS));
-    let hidden =
-        sealed::hide_value(on, SET_UP, &SetUp { sub, secret: *secret, expires }).ok_or(LoginFault::NotReady)?;
+    let encrypted = encrypted::encrypt_value(on, SET_UP_LABEL, &TotpSetupPayload { sub, secret: *secret, expires })
+        .ok_or(LoginFault::NotReady)?;
     let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
     let address = Zeroizing::new(totp::key_uri(
         uri::without_scheme(&on.state.config.issuer),
         on.state.user_name(user),
         &secret,
     ));
-    Ok(SetUpStarted { secret, address, hidden })
+    Ok(AuthenticatorSetup { secret, address, hidden: encrypted })
 }
 
 /// Checks the first code of a new authenticator app. Returns the app, and the change that marks the code as used.
@@ -307,20 +310,21 @@ pub(super) fn confirm_set_up(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
-    hidden: &str,
+    encrypted: &str,
     code: &str,
 ) -> Result<(Authenticator, Change), LoginFault> {
-    let set_up: Option<SetUp> = sealed::show_value(on, SET_UP, hidden).ok();
+    let set_up: Option<TotpSetupPayload> = encrypted::decrypt_value(on, SET_UP_LABEL, encrypted).ok();
     let set_up = set_up.filter(|set_up| set_up.sub == sub && !on.state.has_expired(set_up.expires, on.now.wall));
     let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
+    // Authenticator apps often display a space in the middle of the code.
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
     let used = use_code(on, user, sub, &TotpKey::native(&secret), &code).ok_or(LoginFault::WrongCode)?;
     Ok((Authenticator { sub, secret, added: on.now.wall, resets: on.state.known_resets(user, sub) }, used))
 }
 
-impl Decision for NewAuthenticator {
+impl Decision for ConfirmAuthenticator {
     /// Recovery codes, if the user had none.
-    type Value = Codes;
+    type Value = PlainRecoveryCodes;
     type Fault = AccountFault;
 
     const NAME: &'static str = "new_authenticator";
@@ -329,13 +333,13 @@ impl Decision for NewAuthenticator {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Codes, AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
+        self.session.check_recent(on)?;
         self.session.check_enrolled(on.state)?;
         let Session { user, sub, .. } = &self.session;
         let (app, used) = confirm_set_up(on, user, *sub, &self.hidden, &self.code)?;
         let put = Change::put(user.as_str(), &app)?;
-        let mut changes = self.session.and_end_all_for_factor(on, vec![put, used]);
+        let mut changes = self.session.with_factor_revocation(on, vec![put, used]);
         changes.extend(on.state.totp_key_cell(user).map(Change::Remove));
         let has_codes = on.state.recovery_codes(user).is_some_and(|codes| !codes.is_empty());
         let codes = if has_codes { Vec::new() } else { new_codes(on, &self.session, &mut changes)? };
@@ -344,7 +348,7 @@ impl Decision for NewAuthenticator {
 }
 
 /// Replaces a user's recovery codes.
-fn new_codes(on: &Context<'_>, session: &Session, changes: &mut Vec<Change>) -> Result<Codes, Invalid> {
+fn new_codes(on: &Context<'_>, session: &Session, changes: &mut Vec<Change>) -> Result<PlainRecoveryCodes, Invalid> {
     let Session { user, sub, .. } = session;
     put_codes(on, user, *sub, on.state.known_resets(user, *sub), changes)
 }
@@ -356,20 +360,21 @@ pub(super) fn put_codes(
     sub: Sub,
     resets: Option<ResetCounts>,
     changes: &mut Vec<Change>,
-) -> Result<Codes, Invalid> {
+) -> Result<PlainRecoveryCodes, Invalid> {
     let random = || BASE32_NOPAD.encode(&*on.crypto.bytes::<RECOVERY_CODE_BYTES>()).to_ascii_lowercase();
-    let codes: Codes = std::iter::repeat_with(|| Zeroizing::new(random())).take(RECOVERY_CODES).collect();
+    let codes: PlainRecoveryCodes =
+        std::iter::repeat_with(|| Zeroizing::new(random())).take(RECOVERY_CODE_COUNT).collect();
     let hashes = codes.iter().map(|code| RecoveryCodes::hash(sub, code).into()).collect();
     changes.push(Change::put(user, &RecoveryCodes { sub, hashes, resets })?);
-    let in_fours = |code: &Zeroizing<String>| {
-        let fours: Vec<&str> = (0..code.len()).step_by(4).map(|at| &code[at..at + 4]).collect();
-        Zeroizing::new(fours.join("-"))
+    let grouped = |code: &Zeroizing<String>| {
+        let groups: Vec<&str> = (0..code.len()).step_by(4).map(|at| &code[at..at + 4]).collect();
+        Zeroizing::new(groups.join("-"))
     };
-    Ok(codes.iter().map(in_fours).collect())
+    Ok(codes.iter().map(grouped).collect())
 }
 
 impl Decision for NewRecoveryCodes {
-    type Value = Codes;
+    type Value = PlainRecoveryCodes;
     type Fault = AccountFault;
 
     const NAME: &'static str = "new_recovery_codes";
@@ -378,19 +383,19 @@ impl Decision for NewRecoveryCodes {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Codes, AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
+        self.session.check_recent(on)?;
         let user = &self.session.user;
         if on.state.authenticator(user).is_none() && on.state.usable_passkeys(user).is_empty() {
-            let right = "recovery codes require a second factor: add an authenticator app or a passkey first";
-            return Err(Invalid::new("codes", right).into());
+            let problem = "recovery codes require a second factor: add an authenticator app or a passkey first";
+            return Err(Invalid::new("codes", problem).into());
         }
-        let mut changes = self.session.and_end_all_for_factor(on, Vec::new());
+        let mut changes = self.session.with_factor_revocation(on, Vec::new());
         Ok((new_codes(on, &self.session, &mut changes)?, changes))
     }
 }
 
-impl Decision for StopSecondFactor {
+impl Decision for DisableSecondFactor {
     type Value = ();
     type Fault = AccountFault;
 
@@ -400,25 +405,25 @@ impl Decision for StopSecondFactor {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+        self.session.check_recent(on)?;
         let user = &self.session.user;
         check_optional(on.state, user, "second_factor")?;
         let mut factors = vec![Change::remove::<Authenticator>(user), Change::remove::<RecoveryCodes>(user)];
         factors.extend(on.state.totp_key_cell(user).map(Change::Remove));
-        Ok(((), self.session.and_end_all(on, factors)))
+        Ok(((), self.session.with_revocation(on, factors)))
     }
 }
 
-impl Decision for NewPasskey {
+impl Decision for BeginPasskeyRegistration {
     /// `PublicKeyCredentialCreationOptionsJSON` (Web Authentication Level 3, section 5.1.8).
     type Value = Value;
     type Fault = AccountFault;
 
     const NAME: &'static str = "new_passkey";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Value, AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
+        self.session.check_recent(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         Ok((passkey_options(on, user, *sub, sid)?, Vec::new()))
     }
@@ -426,15 +431,15 @@ impl Decision for NewPasskey {
 
 /// The options for making a passkey, with a challenge that is bound to `binding`.
 pub(super) fn passkey_options(on: &Context<'_>, user: &str, sub: Sub, binding: &[u8]) -> Result<Value, LoginFault> {
-    let party = passkey::party(on)?;
+    let party = passkey::relying_party(on)?;
     let name = on.state.user(user).and_then(|user| user.profile.name.as_deref());
     let username = on.state.user_name(user);
     Ok(json!({
         "rp": { "id": party.id, "name": party.id },
-        "user": { "id": passkey::text(&sub.0), "name": username, "displayName": name.unwrap_or(username) },
+        "user": { "id": passkey::base64url(&sub.0), "name": username, "displayName": name.unwrap_or(username) },
         "challenge": *passkey::challenge(on, Ceremony::Register, binding)?,
         "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
-        "timeout": FRESH_MS,
+        "timeout": RECENT_SIGN_IN_MS,
         "excludeCredentials": passkey::descriptors(&on.state.usable_passkeys(user)),
         "authenticatorSelection": { "residentKey": "preferred", "userVerification": "preferred" },
         "attestation": "none",
@@ -451,7 +456,7 @@ impl Decision for AddPasskey {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.check_enrolled(on.state)?;
         self.register(on).map(|(_, changes)| ((), changes))
     }
@@ -459,16 +464,16 @@ impl Decision for AddPasskey {
 
 impl AddPasskey {
     /// Verifies the browser's answer, and stores the passkey.
-    pub(super) fn register(&self, on: &Context<'_>) -> Decided<Made, AccountFault> {
-        self.session.permit(on)?;
+    pub(super) fn register(&self, on: &Context<'_>) -> DecisionResult<RegisteredCredential, AccountFault> {
+        self.session.check_recent(on)?;
         let Session { sid, user, sub, .. } = &self.session;
-        let (made, mut passkey, answered) = verify_passkey(on, user, *sub, sid, &self.name, &self.answer)?;
-        let mut changes = vec![answered];
+        let (registration, mut passkey, consumed) = verify_passkey(on, user, *sub, sid, &self.name, &self.answer)?;
+        let mut changes = vec![consumed];
         if on.state.must_enrol(user) {
             passkey.resets = enrolment::record(on, user, *sub, &mut changes)?;
         }
         put_passkey(&passkey, &mut changes)?;
-        Ok((made, changes))
+        Ok((registration, changes))
     }
 }
 
@@ -480,12 +485,12 @@ pub(super) fn verify_passkey(
     sub: Sub,
     binding: &[u8],
     name: &str,
-    answer: &Answer,
-) -> Result<(Made, Passkey, Change), Stop<AccountFault>> {
-    let answered = passkey::answered(on, Ceremony::Register, binding, answer);
-    let answered = answered.map_err(|stop| stop.map(AccountFault::from))?;
-    let party = passkey::party(on)?;
-    let made = party.verify_registration(answer).map_err(LoginFault::Passkey)?;
+    answer: &PublicKeyCredential,
+) -> Result<(RegisteredCredential, Passkey, Change), EarlyExit<AccountFault>> {
+    let consumed = passkey::consume_challenge(on, Ceremony::Register, binding, answer);
+    let consumed = consumed.map_err(|stop| stop.map(AccountFault::from))?;
+    let party = passkey::relying_party(on)?;
+    let registration = party.verify_registration(answer).map_err(LoginFault::Passkey)?;
     if on.state.passkeys(user).len() >= MAX_PASSKEYS {
         let problem = format!("you can have at most {MAX_PASSKEYS} passkeys: remove one first");
         return Err(Invalid::new("passkeys", problem).into());
@@ -493,7 +498,7 @@ pub(super) fn verify_passkey(
     if on.state.passkey(&answer.id).is_some() {
         return Err(LoginFault::Passkey("it is already registered").into());
     }
-    if on.crypto.jws_verifier(&made.key).is_none() {
+    if on.crypto.jws_verifier(&registration.key).is_none() {
         return Err(LoginFault::Passkey("its public key is invalid").into());
     }
     let name = if name.trim().is_empty() { "Passkey" } else { name.trim() };
@@ -501,14 +506,14 @@ pub(super) fn verify_passkey(
         owner: user.to_owned(),
         sub,
         credential: answer.id.clone(),
-        key: made.key.clone(),
+        key: registration.key.clone(),
         name: name.to_owned(),
         added: on.now.wall,
-        is_synced: made.is_synced,
+        is_synced: registration.is_synced,
         resets: on.state.known_resets(user, sub),
         rp_id: Some(party.id),
     };
-    Ok((made, passkey, answered))
+    Ok((registration, passkey, consumed))
 }
 
 /// Adds the changes that store a passkey, in place of any others to the same cells.
@@ -530,23 +535,24 @@ impl Decision for RemovePasskey {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+        self.session.check_recent(on)?;
         let user = &self.session.user;
         let own = on.state.passkeys(user);
         let Some(passkey) = own.iter().find(|passkey| passkey.credential == self.credential) else {
             return Ok(((), Vec::new()));
         };
-        let mut changes = self.session.and_end_all(on, Vec::new());
+        let mut changes = self.session.with_revocation(on, Vec::new());
         changes.extend(passkey.cells().map(Change::Remove));
         let handles = on.state.passkey_handle_cells(&Passkey::id(user, &passkey.credential));
         changes.extend(handles.into_iter().map(Change::Remove));
-        // A user who clears away a passkey for another host name does not mean to turn two-factor authentication off.
+        // Removing a passkey that belongs to another host name must not turn two-factor authentication off.
         if !on.state.is_usable_passkey(passkey) {
             return Ok(((), changes));
         }
-        another_way(on.state, user, "passkey")?;
-        // Recovery codes alone are no second factor. They go with the last passkey, unless there is an authenticator app.
+        check_not_last_method(on.state, user, "passkey")?;
+        // Recovery codes alone are not a second factor. They are removed with the last passkey, unless the user has
+        // an authenticator app.
         if on.state.usable_passkeys(user).len() == 1 && on.state.authenticator(user).is_none() {
             check_optional(on.state, user, "passkey")?;
             changes.push(Change::remove::<RecoveryCodes>(user));
@@ -555,7 +561,7 @@ impl Decision for RemovePasskey {
     }
 }
 
-impl Decision for UntieUpstream {
+impl Decision for UnlinkUpstream {
     type Value = ();
     type Fault = AccountFault;
 
@@ -565,15 +571,15 @@ impl Decision for UntieUpstream {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+        self.session.check_recent(on)?;
         let user = &self.session.user;
         let own = on.state.upstream_identities(user);
         let Some((account, identity)) = own.iter().find(|(account, _)| *account == self.account) else {
             return Ok(((), Vec::new()));
         };
-        another_way(on.state, user, "account")?;
-        let mut changes = self.session.and_end_all(on, Vec::new());
+        check_not_last_method(on.state, user, "account")?;
+        let mut changes = self.session.with_revocation(on, Vec::new());
         changes.extend(unlink(account, identity)?);
         Ok(((), changes))
     }
@@ -587,27 +593,27 @@ pub(super) fn unlink(id: &str, account: &UpstreamIdentity) -> Result<[Change; 2]
 }
 
 impl Decision for ContinueSession {
-    type Value = LoggedIn;
+    type Value = IssuedSession;
     type Fault = LoginFault;
 
     const NAME: &'static str = "continue_session";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let receipt = Receipt { last_cutoff: u64::MAX, ..Receipt::default() };
-        ContinueAfter { session: self.session.clone(), receipt }.judge(on)
+        ReissueSession { session: self.session.clone(), receipt }.judge(on)
     }
 }
 
-impl Decision for ContinueAfter {
-    type Value = LoggedIn;
+impl Decision for ReissueSession {
+    type Value = IssuedSession;
     type Fault = LoginFault;
 
     const NAME: &'static str = "continue_session";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let known = on.state.with_own_cutoffs(&self.session.user, &self.session.known, self.receipt.last_cutoff);
         let session = Session { sid: *on.crypto.bytes(), known, ..self.session.clone() };
         let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
-        Ok((LoggedIn { cookie, session }, Vec::new()))
+        Ok((IssuedSession { cookie, session }, Vec::new()))
     }
 }

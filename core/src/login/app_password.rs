@@ -13,7 +13,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
-use super::directory::known_standing;
+use super::directory::check_cached_status;
 use crate::mutants::{self, Mutant};
 use crate::state::{Activity, AppPassword, AppProtocol, Capability, Client, DenialReason, Rejection, Sub, View};
 use crate::time::Wall;
@@ -182,7 +182,7 @@ impl View {
 
     /// Checks that the owner of a password may use its app now, with the factors that its creation had.
     fn admits_app_password(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
-        known_standing(self, user)?;
+        check_cached_status(self, user)?;
         if mutants::on(Mutant::AppPasswordSkipsRule) {
             return Ok(());
         }

@@ -1,5 +1,5 @@
-//! People who have their password in the directory, and sign in without it: with a passkey, or by another provider. They are let in as long as
-//! the directory knows them.
+//! Checks the directory account of a user who signs in without their directory password, such as with a passkey or an
+//! upstream provider. The sign-in succeeds only while that account is active.
 
 mod recheck;
 
@@ -7,50 +7,52 @@ use std::collections::BTreeSet;
 
 pub(super) use self::recheck::reinstate;
 pub use self::recheck::{
-    DirectoryAccount, DirectoryBatch, DirectoryUser, Recheck, RecheckPlan, RecheckUser, Rechecked,
+    DirectoryAccount, DirectoryBatch, DirectoryUser, Recheck, RecheckOutcome, RecheckPlan, RecheckUser,
 };
-use super::upstream::Vouched;
-use crate::ask::{Attested, Change, Context, Inquiry, Outcome, Question, Work};
+use super::upstream::ExternalIdentity;
+use crate::request::{Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Work};
 use crate::state::{Credential, DenialReason, Sub, UpstreamIdentity, View};
 
 /// What the directory reports about a user who signs in without their password.
 pub(crate) enum DirectoryStatus {
     /// The user does not belong to the directory.
-    Free,
-    /// The directory knows the user. These changes put them into the groups that it names.
-    Known(Vec<Change>),
-    /// The directory does not know the user any more, or keeps them out.
-    Gone,
+    Unmanaged,
+    /// The account is active. These changes update the user's groups from the directory.
+    Active(Vec<Change>),
+    /// The account was removed or locked.
+    Inactive,
     /// The directory has to be asked first.
-    Ask(Work),
-    /// The directory does not answer now.
-    Silent,
+    NeedsQuery(Work),
+    /// The directory is unavailable.
+    Unavailable,
 }
 
-pub(crate) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
+pub(crate) fn directory_status(on: &Context<'_>, user: &str) -> DirectoryStatus {
     let subject = on.state.credential(user).and_then(Credential::directory_subject);
-    let Some(subject) = subject else { return DirectoryStatus::Free };
+    let Some(subject) = subject else { return DirectoryStatus::Unmanaged };
     // A node without a directory in its configuration cannot tell whether the directory still has the user.
-    let Some(directory) = on.state.directory() else { return DirectoryStatus::Silent };
-    match on.known.attested() {
-        None => DirectoryStatus::Ask(Work::AskDirectory(Inquiry::Person { subject: subject.to_owned() })),
-        Some(Attested::Person { subject: found, claims })
-            if found == subject && !claims.contains_key(Vouched::STAYS_OUT) =>
+    let Some(directory) = on.state.directory() else { return DirectoryStatus::Unavailable };
+    match on.known.directory_response() {
+        None => {
+            DirectoryStatus::NeedsQuery(Work::AskDirectory(DirectoryQuery::Person { subject: subject.to_owned() }))
+        }
+        Some(DirectoryResponse::Person { subject: found, claims })
+            if found == subject && !claims.contains_key(ExternalIdentity::DENIAL_CLAIM) =>
         {
             let (upstream, subject) = (directory.name.clone(), found.clone());
-            let who = Vouched { upstream, subject, claims: claims.clone(), authenticated: None };
+            let identity = ExternalIdentity { upstream, subject, claims: claims.clone(), authenticated: None };
             let sub = on.state.user(user).map(|user| user.sub);
-            let mut changes = who.updates(on.state, directory, user, sub);
+            let mut changes = identity.updates(on.state, directory, user, sub);
             changes.extend(reinstate(on.state, directory, found));
-            DirectoryStatus::Known(changes)
+            DirectoryStatus::Active(changes)
         }
-        Some(Attested::Person { .. } | Attested::Nobody) => DirectoryStatus::Gone,
-        Some(Attested::Silent) => DirectoryStatus::Silent,
+        Some(DirectoryResponse::Person { .. } | DirectoryResponse::Nobody) => DirectoryStatus::Inactive,
+        Some(DirectoryResponse::Silent) => DirectoryStatus::Unavailable,
     }
 }
 
 /// Checks a user against the result of the last recheck, without asking the directory.
-pub(super) fn known_standing(state: &View, user: &str) -> Result<(), DenialReason> {
+pub(super) fn check_cached_status(state: &View, user: &str) -> Result<(), DenialReason> {
     let Some(subject) = state.credential(user).and_then(Credential::directory_subject) else { return Ok(()) };
     // Without a directory, no recheck would notice that the account has ended.
     let directory = state.directory().ok_or(DenialReason::DirectorySilent)?;
@@ -63,18 +65,18 @@ impl View {
     /// Whether the last recheck found the user's directory account locked or removed.
     pub(crate) fn has_ended_in_directory(&self, user: &str) -> bool {
         // Without a directory, a listing need not decode every user's credential.
-        self.directory().is_some() && known_standing(self, user) == Err(DenialReason::Ended)
+        self.directory().is_some() && check_cached_status(self, user) == Err(DenialReason::Ended)
     }
 }
 
-/// Asks whether the directory locked the account of a user who has their password there, or does not know them any more.
-pub struct HasEnded {
+/// Checks whether a directory user's account has been locked or removed.
+pub struct IsDirectoryAccountInactive {
     /// The login name.
     pub user: String,
 }
 
-impl Question for HasEnded {
-    /// False also while the directory does not answer.
+impl Question for IsDirectoryAccountInactive {
+    /// Also `false` while the directory is unavailable.
     type Answer = bool;
 
     const NAME: &'static str = "has_ended";
@@ -84,39 +86,45 @@ impl Question for HasEnded {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
-        match standing(on, &self.user) {
-            DirectoryStatus::Ask(work) => Outcome::Work(work),
-            DirectoryStatus::Gone => Outcome::answer(true),
-            DirectoryStatus::Free | DirectoryStatus::Known(_) | DirectoryStatus::Silent => Outcome::answer(false),
+        match directory_status(on, &self.user) {
+            DirectoryStatus::NeedsQuery(work) => Outcome::Work(work),
+            DirectoryStatus::Inactive => Outcome::answer(true),
+            DirectoryStatus::Unmanaged | DirectoryStatus::Active(_) | DirectoryStatus::Unavailable => {
+                Outcome::answer(false)
+            }
         }
     }
 }
 
-/// What the directory reports about somebody who never signed in here.
-pub(crate) enum Newcomer {
-    /// The directory knows nobody of this name, or there is no directory.
-    Nobody,
-    /// Their account there has ended.
-    Ended,
-    /// The groups that the person would get at their first sign-in.
-    In(BTreeSet<String>),
+/// The directory status of a user who has never signed in to this cluster.
+pub(crate) enum NewUserStatus {
+    /// The directory has no such user, or no directory is configured.
+    NotFound,
+    /// The directory account may not sign in.
+    Inactive,
+    /// The groups that the user would receive at their first sign-in.
+    Active(BTreeSet<String>),
     /// The directory has to be asked first.
-    Ask(Work),
-    /// The directory does not answer now.
-    Silent,
+    NeedsQuery(Work),
+    /// The directory is unavailable.
+    Unavailable,
 }
 
-pub(crate) fn newcomer(on: &Context<'_>, username: &str) -> Newcomer {
-    let Some(directory) = on.state.directory() else { return Newcomer::Nobody };
-    match on.known.attested() {
-        None => Newcomer::Ask(Work::AskDirectory(Inquiry::Named { username: username.to_owned() })),
-        Some(Attested::Person { claims, .. }) if claims.contains_key(Vouched::STAYS_OUT) => Newcomer::Ended,
-        Some(Attested::Person { subject, claims }) => {
-            let (upstream, subject, claims) = (directory.name.clone(), subject.clone(), claims.clone());
-            let who = Vouched { upstream, subject, claims, authenticated: None };
-            Newcomer::In(who.groups(on.state, directory))
+pub(crate) fn new_user_status(on: &Context<'_>, username: &str) -> NewUserStatus {
+    let Some(directory) = on.state.directory() else { return NewUserStatus::NotFound };
+    match on.known.directory_response() {
+        None => {
+            NewUserStatus::NeedsQuery(Work::AskDirectory(DirectoryQuery::Named { username: username.to_owned() }))
         }
-        Some(Attested::Nobody) => Newcomer::Nobody,
-        Some(Attested::Silent) => Newcomer::Silent,
+        Some(DirectoryResponse::Person { claims, .. }) if claims.contains_key(ExternalIdentity::DENIAL_CLAIM) => {
+            NewUserStatus::Inactive
+        }
+        Some(DirectoryResponse::Person { subject, claims }) => {
+            let (upstream, subject, claims) = (directory.name.clone(), subject.clone(), claims.clone());
+            let identity = ExternalIdentity { upstream, subject, claims, authenticated: None };
+            NewUserStatus::Active(identity.groups(on.state, directory))
+        }
+        Some(DirectoryResponse::Nobody) => NewUserStatus::NotFound,
+        Some(DirectoryResponse::Silent) => NewUserStatus::Unavailable,
     }
 }

@@ -6,17 +6,17 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::account::{self, AccountFault, Codes, SetUpStarted};
+use super::account::{self, AccountFault, AuthenticatorSetup, PlainRecoveryCodes};
 use super::link::enrolment::link_permits;
 use super::password::LoginFault;
-use super::second::{self, Halfway, Ticket};
+use super::second_factor::{self, PendingLogin, Ticket};
 use super::session::{OpenSession, Session, amr};
-use super::webauthn::Answer;
-use super::{passkey, sealed};
-use crate::ask::{Change, Context, Decided, Decision, Outcome, Revocation, Stop};
+use super::webauthn::PublicKeyCredential;
+use super::{encrypted, passkey};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Authenticator, Enrolment, Member, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Revocation};
+use crate::state::{Authenticator, CollectionValue, Enrolment, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey};
 
 /// The lifetime of an enrolment ticket, which leaves time to install an authenticator app.
 pub const ENROLMENT_TTL_MS: u64 = 15 * 60 * 1000;
@@ -26,7 +26,7 @@ const LABEL: &[u8] = b"symbolon enrolment ticket v1";
 #[derive(Encode, Decode)]
 pub(super) struct EnrolmentTicket {
     #[n(0)]
-    pub first: Halfway,
+    pub first: PendingLogin,
     /// Whether the sign-in began with an invitation or reset link from an administrator or the operator.
     #[n(1)]
     is_permitted: bool,
@@ -46,7 +46,7 @@ pub struct ReadEnrolment(pub EnrolmentProof);
 
 /// A user who has to set up a second factor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Enrolling {
+pub struct EnrolmentStatus {
     /// The login name.
     pub user: String,
     /// Whether the user needs an enrolment link, and has not presented a valid one.
@@ -63,7 +63,7 @@ pub struct BeginPasskeyEnrolment(pub EnrolmentProof);
 pub struct Enrol {
     /// The ticket and the link.
     pub proof: EnrolmentProof,
-    /// [`Enrolling::user`].
+    /// [`EnrolmentStatus::user`].
     pub user: String,
     /// The factor.
     pub factor: FirstFactor,
@@ -73,7 +73,7 @@ pub struct Enrol {
 pub enum FirstFactor {
     /// An authenticator app.
     Authenticator {
-        /// [`SetUpStarted::hidden`].
+        /// [`AuthenticatorSetup::hidden`].
         hidden: Zeroizing<String>,
         /// The code that the app shows.
         code: String,
@@ -83,16 +83,16 @@ pub enum FirstFactor {
         /// What the user calls it.
         name: String,
         /// The browser's response.
-        answer: Answer,
+        answer: PublicKeyCredential,
     },
 }
 
 /// A completed enrolment.
-pub struct Enrolled {
-    /// The session with which the browser continues, after [`ContinueAfter`](super::ContinueAfter).
+pub struct EnrolmentResult {
+    /// The session with which the browser continues, after [`ReissueSession`](super::ReissueSession).
     pub session: Session,
     /// The recovery codes.
-    pub codes: Codes,
+    pub codes: PlainRecoveryCodes,
 }
 
 /// Exchanges a session that was opened just now, and does not meet the policies, for a ticket. That happens after a link
@@ -109,16 +109,16 @@ pub struct DemandSecondFactor {
 pub struct ResumeEnrolment(pub OpenSession);
 
 impl EnrolmentTicket {
-    pub(super) fn issue(on: &Context<'_>, first: Halfway, is_permitted: bool) -> Result<Ticket, LoginFault> {
+    pub(super) fn issue(on: &Context<'_>, first: PendingLogin, is_permitted: bool) -> Result<Ticket, LoginFault> {
         let ticket = EnrolmentTicket { first, is_permitted };
-        sealed::hide_value(on, LABEL, &ticket).map(Ticket).ok_or(LoginFault::NotReady)
+        encrypted::encrypt_value(on, LABEL, &ticket).map(Ticket).ok_or(LoginFault::NotReady)
     }
 
-    pub(super) fn read(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, Stop<LoginFault>> {
-        let ticket: EnrolmentTicket = second::unseal(on, LABEL, ticket)?;
+    pub(super) fn read(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, EarlyExit<LoginFault>> {
+        let ticket: EnrolmentTicket = second_factor::decrypt_ticket(on, LABEL, ticket)?;
         ticket.first.check(on, ENROLMENT_TTL_MS)?;
         // Adding a factor requires a fresh sign-in.
-        if ticket.first.first == super::session::amr::KERBEROS {
+        if ticket.first.first_method == super::session::amr::KERBEROS {
             return Err(LoginFault::TooLate.into());
         }
         Ok(ticket)
@@ -127,7 +127,7 @@ impl EnrolmentTicket {
 
 impl EnrolmentProof {
     /// The first factor, and whether a link is missing.
-    fn read(&self, on: &Context<'_>) -> Result<(Halfway, bool), Stop<LoginFault>> {
+    fn read(&self, on: &Context<'_>) -> Result<(PendingLogin, bool), EarlyExit<LoginFault>> {
         let EnrolmentTicket { first, is_permitted } = EnrolmentTicket::read(on, &self.ticket)?;
         let enrolment = on.state.enrolment(&first.user, on.now.wall).ok_or(LoginFault::TooLate)?;
         let needs_link = match &self.link {
@@ -138,7 +138,7 @@ impl EnrolmentProof {
         Ok((first, needs_link))
     }
 
-    fn permit(&self, on: &Context<'_>) -> Result<Halfway, Stop<AccountFault>> {
+    fn permit(&self, on: &Context<'_>) -> Result<PendingLogin, EarlyExit<AccountFault>> {
         match self.read(on).map_err(|stop| stop.map(AccountFault::from))? {
             (_, true) => Err(AccountFault::LinkRequired.into()),
             (first, false) => Ok(first),
@@ -169,25 +169,25 @@ pub(super) fn record(
 }
 
 impl Decision for ReadEnrolment {
-    type Value = Enrolling;
+    type Value = EnrolmentStatus;
     type Fault = LoginFault;
 
     const NAME: &'static str = "read_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Enrolling, LoginFault> {
-        let (Halfway { user, .. }, needs_link) = self.0.read(on)?;
-        Ok((Enrolling { user, needs_link }, Vec::new()))
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentStatus, LoginFault> {
+        let (PendingLogin { user, .. }, needs_link) = self.0.read(on)?;
+        Ok((EnrolmentStatus { user, needs_link }, Vec::new()))
     }
 }
 
 impl Decision for BeginAuthenticatorEnrolment {
-    type Value = SetUpStarted;
+    type Value = AuthenticatorSetup;
     type Fault = AccountFault;
 
     const NAME: &'static str = "begin_authenticator_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<SetUpStarted, AccountFault> {
-        let Halfway { user, sub, .. } = self.0.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
+        let PendingLogin { user, sub, .. } = self.0.permit(on)?;
         Ok((account::begin_set_up(on, &user, sub)?, Vec::new()))
     }
 }
@@ -199,14 +199,14 @@ impl Decision for BeginPasskeyEnrolment {
 
     const NAME: &'static str = "begin_passkey_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Value, AccountFault> {
-        let Halfway { user, sub, .. } = self.0.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
+        let PendingLogin { user, sub, .. } = self.0.permit(on)?;
         Ok((account::passkey_options(on, &user, sub, &self.0.binding())?, Vec::new()))
     }
 }
 
 impl Decision for Enrol {
-    type Value = Enrolled;
+    type Value = EnrolmentResult;
     type Fault = AccountFault;
 
     const NAME: &'static str = "enroll";
@@ -215,8 +215,8 @@ impl Decision for Enrol {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Enrolled, AccountFault> {
-        let Halfway { user, sub, first, .. } = self.proof.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentResult, AccountFault> {
+        let PendingLogin { user, sub, first_method: first, .. } = self.proof.permit(on)?;
         if user != self.user {
             return Err(LoginFault::TooLate.into());
         }
@@ -232,13 +232,13 @@ impl Decision for Enrol {
                 let (made, key, used) = account::verify_passkey(on, &user, sub, &self.proof.binding(), name, answer)?;
                 account::put_passkey(&Passkey { resets: resets.clone(), ..key }, &mut changes)?;
                 changes.push(used);
-                passkey::method_of(made.is_synced)
+                passkey::amr_value(made.is_synced)
             }
         };
         let codes = account::put_codes(on, &user, sub, resets, &mut changes)?;
         changes.extend(Change::revoke(Revocation::FirstFactor(&user), on.state));
-        let session = second::open(on, &user, sub, &[&first, method, amr::SEVERAL])?.session;
-        Ok((Enrolled { session, codes }, changes))
+        let session = second_factor::open_session(on, &user, sub, &[&first, method, amr::MFA])?.session;
+        Ok((EnrolmentResult { session, codes }, changes))
     }
 }
 
@@ -248,11 +248,11 @@ impl Decision for DemandSecondFactor {
 
     const NAME: &'static str = "demand_second_factor";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Ticket, LoginFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
         let Session { user, sub, amr, .. } = &self.session;
-        on.state.check(&self.session, on.now.wall).map_err(second::login_fault)?;
-        let first = Halfway::new(on, user, *sub, amr.first().ok_or(LoginFault::TooLate)?);
-        let first = Halfway { is_exposed: self.session.is_exposed.then_some(true), ..first };
+        on.state.check(&self.session, on.now.wall).map_err(second_factor::login_fault)?;
+        let first = PendingLogin::new(on, user, *sub, amr.first().ok_or(LoginFault::TooLate)?);
+        let first = PendingLogin { is_exposed: self.session.is_exposed.then_some(true), ..first };
         let ticket = match on.state.must_enrol(user) {
             true => EnrolmentTicket::issue(on, first, self.is_permitted),
             false => first.ticket(on),
@@ -267,12 +267,15 @@ impl Decision for ResumeEnrolment {
 
     const NAME: &'static str = "resume_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Ticket, LoginFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
         let Outcome::Done { answer: Ok(session), .. } = self.0.open_without_policy(on) else {
             return Err(LoginFault::TooLate.into());
         };
         // A session with two factors shows that the user has enrolled on a node whose changes have not arrived yet.
-        if session.is_mfa() || !on.state.must_enrol(&session.user) || !session.may_empower(on.state, on.now.wall) {
+        if session.is_mfa()
+            || !on.state.must_enrol(&session.user)
+            || !session.may_grant_privileges(on.state, on.now.wall)
+        {
             return Err(LoginFault::TooLate.into());
         }
         DemandSecondFactor { session, is_permitted: false }.judge(on)

@@ -6,11 +6,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::ask::{Actor, Change, Revocation};
 use crate::fault::Invalid;
+use crate::request::{Actor, Change, Revocation};
 use crate::state::{
-    Alias, Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Namespace, Passkey,
-    Permission, Profile, SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
+    Alias, Authenticator, CellId, CollectionValue, Credential, Exposure, ImportedPassword, Membership, Namespace,
+    Passkey, Permission, Profile, SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value,
+    View,
 };
 
 /// Who controls how a credential is set.
@@ -169,7 +170,7 @@ fn may_be_linked(state: &View, id: &str, user: &str) -> bool {
 }
 
 /// The value that `changes` leave in a cell, if they change it.
-fn pending<T: Member + Clone>(changes: &[Change], id: &str) -> Option<Option<T>> {
+fn pending<T: CollectionValue + Clone>(changes: &[Change], id: &str) -> Option<Option<T>> {
     let cell = CellId::of::<T>(id);
     Some(match changes.iter().rfind(|change| change.cell() == Some(&cell))? {
         Change::Put(_, value) => value.read().cloned(),
@@ -178,7 +179,7 @@ fn pending<T: Member + Clone>(changes: &[Change], id: &str) -> Option<Option<T>>
 }
 
 fn put(id: &str, record: &Exposure) -> Change {
-    Change::Put(CellId::of::<Exposure>(id), Value::from_bytes(&crate::codec::bytes_of(record)))
+    Change::Put(CellId::of::<Exposure>(id), Value::from_bytes(&crate::codec::to_cbor(record)))
 }
 
 /// The ID of the record of a user, whom `changes` may create.

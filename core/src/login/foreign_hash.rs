@@ -8,8 +8,8 @@ use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 pub use self::slowest::SlowestHashes;
-use crate::ask::{Change, Context};
 use crate::fault::Invalid;
+use crate::request::{Change, Context};
 use crate::state::{
     AppProtocol, Client, ClientAuthMethod, ClientSecret, Credential, ImportedPassword, ImportedSecret, Sub, View,
 };

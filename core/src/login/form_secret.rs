@@ -6,8 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use zeroize::Zeroizing;
 
-use super::{Session, sealed};
-use crate::ask::Context;
+use super::{Session, encrypted};
+use crate::request::Context;
 
 /// How long a sealed secret can be submitted.
 const LIFETIME: Duration = Duration::from_secs(30 * 60);
@@ -19,13 +19,13 @@ impl Session {
     /// too long or the cluster has no wrapping key yet.
     pub fn seal_form_secret(&self, on: &Context<'_>, field: &str, secret: &str) -> Option<String> {
         let expires = on.now.wall.after(LIFETIME).0.to_be_bytes();
-        sealed::hide(on, &self.label(field), &Zeroizing::new([&expires[..], secret.as_bytes()].concat()))
+        encrypted::encrypt(on, &self.label(field), &Zeroizing::new([&expires[..], secret.as_bytes()].concat()))
     }
 
     /// Decrypts the result of [`Session::seal_form_secret`]. `None` if it has expired, or belongs to another session or
     /// field.
     pub fn open_form_secret(&self, on: &Context<'_>, field: &str, ciphertext: &str) -> Option<Zeroizing<String>> {
-        let content = sealed::show(on, &self.label(field), ciphertext).ok()?;
+        let content = encrypted::decrypt(on, &self.label(field), ciphertext).ok()?;
         let (expires, secret) = content.split_first_chunk::<8>()?;
         let secret = std::str::from_utf8(secret).ok().filter(|_| on.now.wall.0 < u64::from_be_bytes(*expires))?;
         Some(Zeroizing::new(secret.to_owned()))

@@ -8,11 +8,11 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use data_encoding::BASE32_NOPAD;
 
 use super::{account, passkey, webauthn};
-use crate::ask::{Change, Context};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context};
 use crate::state::{
-    Authenticator, Capability, CellId, Client, FormerSubjects, MAX_PASSKEYS, Member, Passkey, PasskeyHandle,
+    Authenticator, Capability, CellId, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle,
     RecoveryCodes, Sub, SubjectOwner, SubjectUse, TotpAlgorithm, TotpKey, View, parent_domains, status,
 };
 
@@ -100,7 +100,7 @@ pub fn subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<
         FormerSubjects::check_subject(subject)?;
         check_unused(state, subject)?;
     }
-    let sub = source.sub.and_then(Sub::parse).filter(|sub| !sub.is_from_outside());
+    let sub = source.sub.and_then(Sub::parse).filter(|sub| !sub.is_external());
     let sub = sub.unwrap_or_else(|| derived_sub(state, user, source));
     let own = sub.to_string();
     let by_app = source.by_app.iter().filter(|(_, subject)| Some(subject.as_str()) != source.sub);
@@ -221,7 +221,7 @@ fn add_passkey(
     if result.credentials.len() >= MAX_PASSKEYS {
         return Err(refuse(&format!("a user can have at most {MAX_PASSKEYS} passkeys")));
     }
-    let host = passkey::party(on)
+    let host = passkey::relying_party(on)
         .map_err(|_| refuse("passkeys require an issuer URL with a host name, not an IP address"))?
         .id;
     let rp_id = source.rp_id.filter(|id| !id.is_empty()).map(str::to_ascii_lowercase);

@@ -9,12 +9,14 @@ use zeroize::Zeroizing;
 
 pub use self::token::{NegotiateToken, TokenFault};
 use super::directory::reinstate;
-use super::second::{self, Passed};
+use super::second_factor::{self, FirstFactorResult};
 use super::session::{self, OpenSession, Session, SessionFault, amr};
-use super::upstream::{self, UpstreamFault, Vouched};
-use crate::ask::{Attested, Change, Context, Decided, Decision, Inquiry, Outcome, Question, Stop, Work};
+use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::{KERBEROS_REPLAY_TTL, MAX_PRINCIPAL_BYTES, Upstream};
 use crate::mutants::{self, Mutant};
+use crate::request::{
+    Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Outcome, Question, Work,
+};
 use crate::state::{Activity, Capability, View};
 
 /// Signs in the directory user whose ticket the acceptor has verified.
@@ -74,7 +76,7 @@ impl Session {
 }
 
 impl Decision for LogInWithKerberos {
-    type Value = Passed;
+    type Value = FirstFactorResult;
     type Fault = KerberosFault;
 
     const NAME: &'static str = "login_kerberos";
@@ -83,34 +85,34 @@ impl Decision for LogInWithKerberos {
         self.principal[..self.principal.floor_char_boundary(MAX_PRINCIPAL_BYTES)].to_owned()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Passed, KerberosFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, KerberosFault> {
         // A node that is catching up may not know yet that the authenticator was used.
         if !on.state.may(Activity::Issue(on.now)) {
             return Err(KerberosFault::NotReady.into());
         }
         let directory = on.state.kerberos_directory().ok_or(KerberosFault::Off)?;
         let name = self.name_in(&directory.kerberos_realm)?;
-        let entry = second::used(&[b"kerberos", &self.authenticator]);
+        let entry = second_factor::used_factor_id(&[b"kerberos", &self.authenticator]);
         if on.state.entries.contains(&entry) && !mutants::on(Mutant::KerberosReplayAccepted) {
             return Err(KerberosFault::Replayed.into());
         }
         if mutants::on(Mutant::KerberosMatchesLocalUser)
             && let Some(user) = on.state.user(name)
-            && let Ok(passed) = second::admit(on, name, user.sub, amr::KERBEROS)
+            && let Ok(passed) = second_factor::admit(on, name, user.sub, amr::KERBEROS)
         {
             return Ok((passed, Vec::new()));
         }
-        let (subject, claims) = match on.known.attested() {
-            Some(Attested::Person { subject, claims }) => (subject.clone(), claims.clone()),
-            Some(Attested::Nobody) => return Err(KerberosFault::NoUser.into()),
-            Some(Attested::Silent) => return Err(KerberosFault::DirectorySilent.into()),
+        let (subject, claims) = match on.known.directory_response() {
+            Some(DirectoryResponse::Person { subject, claims }) => (subject.clone(), claims.clone()),
+            Some(DirectoryResponse::Nobody) => return Err(KerberosFault::NoUser.into()),
+            Some(DirectoryResponse::Silent) => return Err(KerberosFault::DirectorySilent.into()),
             None => {
                 let principal = self.principal.clone();
-                return Err(Stop::Work(Work::AskDirectory(Inquiry::Principal { principal })));
+                return Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Principal { principal })));
             }
         };
-        let who = Vouched { upstream: directory.name.clone(), subject, claims, authenticated: None };
-        let (passed, mut changes) = upstream::let_in(&who, directory, on, amr::KERBEROS).map_err(|stop| {
+        let who = ExternalIdentity { upstream: directory.name.clone(), subject, claims, authenticated: None };
+        let (passed, mut changes) = upstream::sign_in(&who, directory, on, amr::KERBEROS).map_err(|stop| {
             stop.map(|fault| match fault {
                 UpstreamFault::NotReady => KerberosFault::NotReady,
                 UpstreamFault::Disabled => KerberosFault::Disabled,

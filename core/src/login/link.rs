@@ -1,10 +1,12 @@
-//! Links by which people get in: an invitation, or a new password for somebody who forgot theirs. A link holds an encrypted value, so any node
-//! accepts it, without a stored record. It replaces the password alone, and no second factor. Every change that is made through it writes a cutoff of
-//! the user, which voids this link and all others that they had.
+//! Invitation and password reset links.
+//!
+//! A link contains an encrypted payload, so any node can accept it without a stored record. It replaces only the
+//! password, never a second factor. Every change made through a link writes a cutoff for the user, which invalidates
+//! that link and all their others.
 
 mod dependencies;
 pub(super) mod enrolment;
-mod forgotten;
+mod forgot_password;
 pub(super) mod owner;
 pub(super) mod pending;
 
@@ -14,31 +16,32 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use self::dependencies::Dependencies;
-use self::forgotten::may_help_themselves;
-pub use self::forgotten::{ForgotPassword, ForgotPasswordForApp, Forgotten};
-use super::account::{AccountFault, AddPasskey, NewPasskey, set_password};
+use self::dependencies::LinkDependencies;
+use self::forgot_password::allows_self_reset;
+pub use self::forgot_password::{ForgotPassword, ForgotPasswordForApp, RequestedResetLink};
+use super::account::{AccountFault, AddPasskey, BeginPasskeyRegistration, set_password};
+use super::encrypted::{self, DecryptError};
 use super::exposure::{self, Channel};
 use super::passkey;
 use super::password::LoginFault;
-use super::sealed::{self, UnsealFault};
-use super::second::{self, Passed, Ticket};
+use super::second_factor::{self, FirstFactorResult, Ticket};
 use super::session::{Session, amr};
-use super::webauthn::Answer;
-use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Stop};
+use super::webauthn::PublicKeyCredential;
 use crate::codec;
 use crate::mutants::{self, Mutant};
+use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
-    Activity, Credential, DataKey, KnownCutoffs, Names, Permission, Profile, Rejection, Sub, Subject, View,
+    Activity, Credential, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission, Profile, Rejection, Sub,
+    View,
 };
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon way in by a link v1";
 /// Both kinds of link can set a new password.
-const ANY: [LinkPurpose; 2] = [LinkPurpose::Invitation, LinkPurpose::Reset];
+const PASSWORD_PURPOSES: [LinkPurpose; 2] = [LinkPurpose::Invitation, LinkPurpose::Reset];
 const DAY_MS: u64 = 24 * 3600 * 1000;
-/// Until a link reaches this age, this node may not know yet that its maker has become an administrator.
-const NEWS_MS: u64 = 60 * 1000;
+/// Until a link reaches this age, its creator's administrator role may not have replicated to this node yet.
+const REPLICATION_GRACE_MS: u64 = 60 * 1000;
 
 /// What a link is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -46,14 +49,14 @@ pub enum LinkPurpose {
     /// An invitation, with which a user signs in for the first time.
     #[n(0)]
     Invitation,
-    /// Somebody gets a new password.
+    /// A password reset.
     #[n(1)]
     Reset,
 }
 
-/// A link that was made.
+/// A newly created link.
 pub struct Link {
-    /// The URL that people open: the issuer's URL, with the encrypted value at its end.
+    /// The URL that the user opens. It is under the issuer URL, and ends with the encrypted payload.
     pub address: Zeroizing<String>,
     /// When the link expires, unless it is used first.
     pub expires: Wall,
@@ -63,7 +66,7 @@ pub struct Link {
 
 /// The encrypted content of a link.
 #[derive(Clone, Encode, Decode)]
-struct Letter {
+struct LinkPayload {
     #[n(0)]
     user: String,
     #[n(1)]
@@ -71,18 +74,18 @@ struct Letter {
     #[n(2)]
     purpose: LinkPurpose,
     #[n(3)]
-    made: Wall,
+    created: Wall,
     #[n(4)]
-    maker: Maker,
-    /// The cutoffs that were known when the link was made: of everybody, and of the user.
+    creator: LinkCreator,
+    /// The cluster-wide cutoffs and the user's cutoffs that were known when the link was created.
     #[n(5)]
-    known: [ByteVec; 2],
-    /// The only address to which the link was mailed; `None` if somebody hands it over.
+    cutoffs: [ByteVec; 2],
+    /// The only address to which the link was mailed, or `None` if its creator delivers it.
     #[n(6)]
     mailed_to: Option<String>,
     /// `None` in links from older builds.
     #[n(7)]
-    dependencies: Option<Dependencies>,
+    dependencies: Option<LinkDependencies>,
     /// The client ID of the app to which the user was signing in when they requested the link.
     #[n(8)]
     app: Option<String>,
@@ -90,21 +93,21 @@ struct Letter {
 
 /// Who made a link.
 #[derive(Clone, Encode, Decode)]
-enum Maker {
-    /// The operator of a machine.
+enum LinkCreator {
+    /// The operator of a node.
     #[n(0)]
     Operator,
-    /// An administrator or a helper.
+    /// An administrator or a member of the help desk.
     #[n(1)]
-    Person {
+    User {
         #[n(0)]
         user: String,
         #[n(1)]
         sub: Sub,
     },
-    /// Somebody who said on the sign-in page that they forgot their password.
+    /// An unauthenticated request from the "Forgot your password?" page.
     #[n(2)]
-    Forgotten,
+    SelfService,
 }
 
 /// Makes a link for a user. It changes nothing.
@@ -118,32 +121,32 @@ pub struct MakeLink {
     pub maker: Actor,
 }
 
-/// Makes a link as `like` would, but one that is mailed to the user and that nobody else sees. Using the link proves
-/// that the address is the user's, so the address is then confirmed.
+/// Creates a link that is only mailed to the user, and not shown to its creator. Using the link proves control of the
+/// address, which is then marked as verified.
 #[derive(Debug)]
 pub struct MakeMailedLink {
-    /// The other one.
+    /// The link's user, purpose and creator.
     pub like: MakeLink,
-    /// The address of the user.
+    /// The user's email address.
     pub address: String,
 }
 
 /// Asks which user a link is for. The link stays valid.
 pub struct ReadLink {
-    /// The hidden value.
+    /// The encrypted payload from the link's URL.
     pub link: Zeroizing<String>,
     /// The session of the browser, if it has one.
     pub session: Option<Session>,
 }
 
-/// A link that is valid.
+/// The details of a valid link.
 #[derive(Debug)]
-pub struct Opened {
+pub struct LinkInfo {
     /// The login name.
     pub user: String,
     /// What it is for.
     pub purpose: LinkPurpose,
-    /// When it ends.
+    /// When the link expires.
     pub expires: Wall,
     /// The ticket for the second factor, if the user has to present that factor first. It leads to a session that
     /// [is only for the link](Session::is_only_for_link).
@@ -154,11 +157,11 @@ pub struct Opened {
     pub permits_enrolment: bool,
 }
 
-/// Sets a new password by a link.
+/// Sets a new password through a link.
 pub struct UseLink {
-    /// The hidden value.
+    /// The encrypted payload from the link's URL.
     pub link: Zeroizing<String>,
-    /// [`Opened::user`].
+    /// [`LinkInfo::user`].
     pub user: String,
     /// The session of the browser, if it has one.
     pub session: Option<Session>,
@@ -166,44 +169,45 @@ pub struct UseLink {
     pub password: Zeroizing<String>,
 }
 
-/// Asks a browser to make a passkey instead of a password. Only an invitation allows this: a passkey that a thief adds by another link would outlast
-/// the next password. Nothing changes before [`AddPasskeyByLink`].
+/// Starts registering a passkey instead of a password. Only an invitation allows this, because a passkey added
+/// through a stolen reset link would survive the next password change. Nothing is stored until [`AddPasskeyByLink`].
 pub struct NewPasskeyByLink {
-    /// The hidden value.
+    /// The encrypted payload from the link's URL.
     pub link: Zeroizing<String>,
-    /// [`Opened::user`].
+    /// [`LinkInfo::user`].
     pub user: String,
     /// The session of the browser, if it has one.
     pub session: Option<Session>,
 }
 
-/// Adds a passkey that a browser made by a link. It has to verify its owner, because it will be their only factor.
+/// Stores a passkey created through an invitation link. User verification is required, because the passkey will be
+/// the user's only factor.
 pub struct AddPasskeyByLink {
-    /// The hidden value.
+    /// The encrypted payload from the link's URL.
     pub link: Zeroizing<String>,
-    /// [`Opened::user`].
+    /// [`LinkInfo::user`].
     pub user: String,
     /// The session of the browser, if it has one.
     pub session: Option<Session>,
-    /// What the user calls it.
+    /// The user's name for the passkey.
     pub name: String,
-    /// The browser's answer.
-    pub answer: Answer,
+    /// The browser's WebAuthn response.
+    pub answer: PublicKeyCredential,
 }
 
-/// Why a link opens nothing.
+/// The reason why a link was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkFault {
     /// The link was not made by this cluster, or is incomplete.
     #[error("the link is incomplete or no longer valid")]
     Damaged,
-    /// Its time is over.
+    /// The link has expired.
     #[error("the link has expired")]
     Ended,
-    /// The link was used, or what it was made for has changed since.
+    /// The link was already used, or an account change invalidated it.
     #[error("the link has already been used or was invalidated by an account change")]
     Void,
-    /// The second factor comes first.
+    /// The user must present a second factor first.
     #[error("complete two-factor authentication first")]
     SecondFactorFirst,
     /// This node does not yet have the state that it needs to check the link.
@@ -224,29 +228,38 @@ impl LinkPurpose {
     }
 }
 
-impl Letter {
-    /// A link for this user, which may go to their address alone.
+impl LinkPayload {
+    /// Creates the payload of a link, and records the cutoffs and other state on which its validity depends.
     fn new(
         on: &Context<'_>,
         user: &str,
         sub: Sub,
         purpose: LinkPurpose,
-        maker: Maker,
+        creator: LinkCreator,
         mailed_to: Option<&str>,
-    ) -> Letter {
-        let subjects = Subject::of_user(user);
+    ) -> LinkPayload {
+        let subjects = CutoffSubject::of_user(user);
         let known = on.state.cutoffs(&subjects[..2 - usize::from(mutants::on(Mutant::LinkWithoutCutoffs))]);
-        let known = [0, 1].map(|place| known.0.get(place).map(Names::to_bytes).unwrap_or_default().into());
+        let known = [0, 1].map(|index| known.0.get(index).map(CutoffVector::to_bytes).unwrap_or_default().into());
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
-        let mut letter =
-            Letter { user, sub, purpose, made: on.now.wall, maker, known, mailed_to, dependencies: None, app: None };
-        letter.dependencies = Some(Dependencies::of(on.state, &letter));
-        letter
+        let mut payload = LinkPayload {
+            user,
+            sub,
+            purpose,
+            created: on.now.wall,
+            creator,
+            cutoffs: known,
+            mailed_to,
+            dependencies: None,
+            app: None,
+        };
+        payload.dependencies = Some(LinkDependencies::of(on.state, &payload));
+        payload
     }
 
-    /// Encrypts the letter into a URL. `None` while there is no wrapping key.
-    fn seal(&self, on: &Context<'_>) -> Option<Link> {
-        let (value, issuer) = (sealed::hide_value(on, LABEL, self)?, &on.state.config.issuer);
+    /// Encrypts the payload into a URL. Returns `None` while there is no wrapping key.
+    fn encrypt(&self, on: &Context<'_>) -> Option<Link> {
+        let (value, issuer) = (encrypted::encrypt_value(on, LABEL, self)?, &on.state.config.issuer);
         let address = format!("{}/ui/link/{}", issuer.trim_end_matches('/'), *value);
         Some(Link {
             address: address.into(),
@@ -256,43 +269,43 @@ impl Letter {
     }
 
     fn expires(&self) -> Wall {
-        Wall(self.made.0.saturating_add(self.purpose.ttl_ms()))
+        Wall(self.created.0.saturating_add(self.purpose.ttl_ms()))
     }
 
     /// A session id that is derived from the link, so it is the same in each step. The challenge for a passkey is bound
     /// to it.
     fn sid(&self) -> [u8; 16] {
         // Nodes of older builds do not read these fields, and have to find the same id.
-        let read_by_all = Letter { mailed_to: None, dependencies: None, app: None, ..self.clone() };
-        let hash = Sha256::digest(codec::bytes_of(&read_by_all));
+        let compatible = LinkPayload { mailed_to: None, dependencies: None, app: None, ..self.clone() };
+        let hash = Sha256::digest(codec::to_cbor(&compatible));
         std::array::from_fn(|at| hash[at])
     }
 
-    fn known(&self) -> KnownCutoffs {
-        KnownCutoffs(self.known.iter().map(|names| Names::from_bytes(names).unwrap_or_default()).collect())
+    fn known_cutoffs(&self) -> KnownCutoffs {
+        KnownCutoffs(self.cutoffs.iter().map(|names| CutoffVector::from_bytes(names).unwrap_or_default()).collect())
     }
 
     /// Decrypts a link, and validates it against the current state.
-    fn read(on: &Context<'_>, link: &str) -> Result<Letter, Stop<LinkFault>> {
-        Letter::read_as(on, LABEL, link)
+    fn read(on: &Context<'_>, link: &str) -> Result<LinkPayload, EarlyExit<LinkFault>> {
+        LinkPayload::read_as(on, LABEL, link)
     }
 
-    fn read_as(on: &Context<'_>, label: &[u8], link: &str) -> Result<Letter, Stop<LinkFault>> {
+    fn read_as(on: &Context<'_>, label: &[u8], link: &str) -> Result<LinkPayload, EarlyExit<LinkFault>> {
         let view = on.state;
         if !view.may(Activity::Validate) {
             return Err(LinkFault::NotReady.into());
         }
-        let letter: Letter = sealed::show_value(on, label, link).map_err(|flaw| match flaw {
-            UnsealFault::Void => LinkFault::Damaged.into(),
-            UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LinkFault::Damaged),
+        let payload: LinkPayload = encrypted::decrypt_value(on, label, link).map_err(|fault| match fault {
+            DecryptError::Invalid => LinkFault::Damaged.into(),
+            DecryptError::Missing(key) => EarlyExit::Missing(view.newer(key), LinkFault::Damaged),
         })?;
-        letter.validate(view, on.now.wall)?;
-        Ok(letter)
+        payload.validate(view, on.now.wall)?;
+        Ok(payload)
     }
 
-    fn validate(&self, view: &View, now: Wall) -> Result<(), Stop<LinkFault>> {
-        let missing = |key| Err(Stop::Missing(view.referenced(key), LinkFault::Void));
-        let is_maker_unchanged = match view.check(self, now) {
+    fn validate(&self, view: &View, now: Wall) -> Result<(), EarlyExit<LinkFault>> {
+        let missing = |key| Err(EarlyExit::Missing(view.referenced(key), LinkFault::Void));
+        let is_creator_unchanged = match view.check(self, now) {
             Ok(()) => true,
             Err(Rejection::CreatorChanged) => false,
             Err(Rejection::Unavailable) => return Err(LinkFault::NotReady.into()),
@@ -308,26 +321,28 @@ impl Letter {
         };
         self.check_mailbox(view)?;
         self.check_api_token(view)?;
-        self.judge_maker(view, now, is_maker_unchanged)
+        self.check_creator(view, now, is_creator_unchanged)
     }
 
-    /// Checks that whoever made the link could still make it today.
-    fn judge_maker(&self, view: &View, now: Wall, is_unchanged: bool) -> Result<(), Stop<LinkFault>> {
-        match &self.maker {
-            Maker::Operator => Ok(()),
-            Maker::Forgotten if may_help_themselves(view, &self.user) => Ok(()),
-            Maker::Forgotten => Err(LinkFault::Void.into()),
-            Maker::Person { .. } if mutants::on(Mutant::LinkMakerUnjudged) => Ok(()),
-            Maker::Person { user, .. } if is_unchanged && view.may_let_in(user, &self.user) => Ok(()),
-            Maker::Person { .. } if now.0 < self.made.0.saturating_add(NEWS_MS) => Err(LinkFault::NotReady.into()),
-            Maker::Person { user, .. } => {
-                Err(Stop::Missing(view.referenced(DataKey::User(user.clone())), LinkFault::Void))
+    /// Checks that the link's creator is still allowed to create it.
+    fn check_creator(&self, view: &View, now: Wall, is_unchanged: bool) -> Result<(), EarlyExit<LinkFault>> {
+        match &self.creator {
+            LinkCreator::Operator => Ok(()),
+            LinkCreator::SelfService if allows_self_reset(view, &self.user) => Ok(()),
+            LinkCreator::SelfService => Err(LinkFault::Void.into()),
+            LinkCreator::User { .. } if mutants::on(Mutant::LinkMakerUnjudged) => Ok(()),
+            LinkCreator::User { user, .. } if is_unchanged && view.may_let_in(user, &self.user) => Ok(()),
+            LinkCreator::User { .. } if now.0 < self.created.0.saturating_add(REPLICATION_GRACE_MS) => {
+                Err(LinkFault::NotReady.into())
+            }
+            LinkCreator::User { user, .. } => {
+                Err(EarlyExit::Missing(view.referenced(DataKey::User(user.clone())), LinkFault::Void))
             }
         }
     }
 
-    /// The change that confirms the address to which this link was mailed. An address that somebody else signs in with stays as it is: shared by two, it
-    /// would open neither account.
+    /// Returns the change that verifies the address to which this link was mailed. An address that another user signs
+    /// in with stays unverified, because a shared address would identify neither account.
     fn confirm_address(&self, on: &Context<'_>) -> Option<Change> {
         let (mailed_to, user) = (self.mailed_to.as_deref()?, on.state.user(&self.user)?);
         if on.state.find_by_address(mailed_to).is_some() {
@@ -338,16 +353,21 @@ impl Letter {
     }
 
     /// Signs the user in for the change that the link is for. As after a password, a second factor comes first if the user has one.
-    fn admit(&self, on: &Context<'_>, shown: Option<&Session>) -> Result<Result<Session, Ticket>, Stop<LinkFault>> {
+    fn admit(
+        &self,
+        on: &Context<'_>,
+        presented: Option<&Session>,
+    ) -> Result<Result<Session, Ticket>, EarlyExit<LinkFault>> {
         let is_theirs = |session: &&Session| session.user == self.user && session.sub == self.sub;
-        let passed = second::admit_to_link(on, &self.user, self.sub, amr::LINK);
+        let passed = second_factor::admit_to_link(on, &self.user, self.sub, amr::LINK);
         match passed.map_err(|_| LinkFault::NotReady)? {
-            Passed::In(logged_in) => {
-                Ok(Ok(unrestricted(Session { sid: self.sid(), known: self.known(), ..logged_in.session })))
+            FirstFactorResult::In(logged_in) => {
+                Ok(Ok(unrestricted(Session { sid: self.sid(), known: self.known_cutoffs(), ..logged_in.session })))
             }
-            Passed::Half(ticket) => {
-                let shown = shown.filter(is_theirs).filter(|session| session.may_change(on.state, on.now.wall));
-                Ok(shown.cloned().map(unrestricted).ok_or(ticket))
+            FirstFactorResult::Half(ticket) => {
+                let presented =
+                    presented.filter(is_theirs).filter(|session| session.may_change(on.state, on.now.wall));
+                Ok(presented.cloned().map(unrestricted).ok_or(ticket))
             }
         }
     }
@@ -362,16 +382,19 @@ fn unrestricted(mut session: Session) -> Session {
 }
 
 impl MakeLink {
-    fn make(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Decided<Option<Link>, Refusal> {
-        Ok((self.letter(on, mailed_to)?.seal(on), Vec::new()))
+    fn make(&self, on: &Context<'_>, mailed_to: Option<&str>) -> DecisionResult<Option<Link>, Refusal> {
+        Ok((self.build_payload(on, mailed_to)?.encrypt(on), Vec::new()))
     }
 
-    fn letter(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Result<Letter, Stop<Refusal>> {
+    fn build_payload(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Result<LinkPayload, EarlyExit<Refusal>> {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
-            return Err(Stop::Missing(view.newer(DataKey::User(name.to_owned())), Refusal::not_found("user", name)));
+            return Err(EarlyExit::Missing(
+                view.newer(DataKey::User(name.to_owned())),
+                Refusal::not_found("user", name),
+            ));
         };
-        let refused = |why: String| Err(Refusal::invalid("link", why).into());
+        let refused = |problem: String| Err(Refusal::invalid("link", problem).into());
         if user.is_disabled {
             return refused(format!("{name} is disabled: enable the user first"));
         }
@@ -385,17 +408,17 @@ impl MakeLink {
         }
         let token = if let Actor::ApiToken(token) = &self.maker { Some(token) } else { None };
         token.map_or(Ok(()), |token| token.check_link_for(view, name)).map_err(Refusal::Forbidden)?;
-        let maker = match self.maker.user() {
-            Some(maker) => view
-                .user(maker)
-                .filter(|known| !known.is_disabled && view.may_let_in(maker, name))
-                .map(|known| Maker::Person { user: maker.to_owned(), sub: known.sub }),
-            None => (self.maker == Actor::Operator).then_some(Maker::Operator),
+        let creator = match self.maker.user() {
+            Some(creator) => view
+                .user(creator)
+                .filter(|known| !known.is_disabled && view.may_let_in(creator, name))
+                .map(|known| LinkCreator::User { user: creator.to_owned(), sub: known.sub }),
+            None => (self.maker == Actor::Operator).then_some(LinkCreator::Operator),
         };
-        match maker {
-            Some(maker) => {
-                let letter = Letter::new(on, name, user.sub, self.purpose, maker, mailed_to);
-                Ok(letter.with_api_token(token.map(|token| &*token.id)))
+        match creator {
+            Some(creator) => {
+                let payload = LinkPayload::new(on, name, user.sub, self.purpose, creator, mailed_to);
+                Ok(payload.with_api_token(token.map(|token| &*token.id)))
             }
             None => refused(format!("only an administrator can create a link for {name}")),
         }
@@ -420,7 +443,7 @@ impl Decision for MakeLink {
         Some(state.link_permission(&self.user))
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
         self.make(on, None)
     }
 }
@@ -435,28 +458,31 @@ impl Decision for MakeMailedLink {
         Decision::subject(&self.like)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
         self.like.make(on, Some(&self.address))
     }
 }
 
 impl Decision for ReadLink {
-    type Value = Opened;
+    type Value = LinkInfo;
     type Fault = LinkFault;
 
     const NAME: &'static str = "read_link";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Opened, LinkFault> {
-        let letter = Letter::read(on, &self.link)?;
-        let ticket = letter.admit(on, self.session.as_ref())?.err();
-        let (expires, purpose) = (letter.expires(), letter.purpose);
-        let permits_enrolment = letter.permits_enrolment(on.state);
-        Ok((Opened { user: letter.user, purpose, expires, ticket, app: letter.app, permits_enrolment }, Vec::new()))
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<LinkInfo, LinkFault> {
+        let payload = LinkPayload::read(on, &self.link)?;
+        let ticket = payload.admit(on, self.session.as_ref())?.err();
+        let (expires, purpose) = (payload.expires(), payload.purpose);
+        let permits_enrolment = payload.permits_enrolment(on.state);
+        Ok((
+            LinkInfo { user: payload.user, purpose, expires, ticket, app: payload.app, permits_enrolment },
+            Vec::new(),
+        ))
     }
 }
 
 impl Decision for UseLink {
-    /// The session with which the browser continues, after [`ContinueAfter`](super::ContinueAfter).
+    /// The session with which the browser continues, after [`ReissueSession`](super::ReissueSession).
     type Value = Session;
     type Fault = LinkFault;
 
@@ -466,25 +492,26 @@ impl Decision for UseLink {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Session, LinkFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
         let set = |session: &Session| set_password(on, session, &self.password);
-        let ((session, ()), changes) = by_link(on, &ANY, &self.link, &self.user, self.session.as_ref(), set)?;
+        let ((session, ()), changes) =
+            with_link(on, &PASSWORD_PURPOSES, &self.link, &self.user, self.session.as_ref(), set)?;
         Ok((session, changes))
     }
 }
 
 impl Decision for NewPasskeyByLink {
-    /// The options for the browser, as [`NewPasskey`] returns them.
+    /// The options for the browser, as [`BeginPasskeyRegistration`] returns them.
     type Value = Value;
     type Fault = LinkFault;
 
     const NAME: &'static str = "new_passkey_by_link";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Value, LinkFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, LinkFault> {
         enrolment::check_invitation(on, &self.link)?;
-        let ask = |session: &Session| NewPasskey { session: session.clone() }.judge(on);
+        let ask = |session: &Session| BeginPasskeyRegistration { session: session.clone() }.judge(on);
         let ((_, mut options), changes) =
-            by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
+            with_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
         // Without a password, the browser has to find the passkey by itself, and the passkey has to verify its owner.
         options["authenticatorSelection"] =
             json!({ "residentKey": "required", "requireResidentKey": true, "userVerification": "required" });
@@ -503,50 +530,52 @@ impl Decision for AddPasskeyByLink {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Session, LinkFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
         enrolment::check_invitation(on, &self.link)?;
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());
-            let (made, changes) = AddPasskey { session: session.clone(), name, answer }.register(on)?;
-            if !made.is_verified {
+            let (registration, changes) = AddPasskey { session: session.clone(), name, answer }.register(on)?;
+            if !registration.is_verified {
                 return Err(passkey::UNVERIFIED.into());
             }
-            Ok((passkey::method_of(made.is_synced), session.and_end_all(on, changes)))
+            Ok((passkey::amr_value(registration.is_synced), session.with_revocation(on, changes)))
         };
         let ((session, method), changes) =
-            by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
-        Ok((Session { amr: vec![method.to_owned(), amr::SEVERAL.to_owned()], ..session }, changes))
+            with_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
+        Ok((Session { amr: vec![method.to_owned(), amr::MFA.to_owned()], ..session }, changes))
     }
 }
 
 /// Runs `ask` in a session of the link's user, if the link has one of these purposes and no second factor is missing.
-fn by_link<T>(
+fn with_link<T>(
     on: &Context<'_>,
     purposes: &[LinkPurpose],
     link: &str,
     user: &str,
-    shown: Option<&Session>,
-    ask: impl FnOnce(&Session) -> Decided<T, AccountFault>,
-) -> Decided<(Session, T), LinkFault> {
-    let letter = Letter::read(on, link)?;
-    if letter.user != user || !purposes.contains(&letter.purpose) {
+    presented: Option<&Session>,
+    ask: impl FnOnce(&Session) -> DecisionResult<T, AccountFault>,
+) -> DecisionResult<(Session, T), LinkFault> {
+    let payload = LinkPayload::read(on, link)?;
+    if payload.user != user || !purposes.contains(&payload.purpose) {
         return Err(LinkFault::Void.into());
     }
-    let mut session = letter.admit(on, shown)?.map_err(|_| LinkFault::SecondFactorFirst)?;
+    let mut session = payload.admit(on, presented)?.map_err(|_| LinkFault::SecondFactorFirst)?;
     let (answer, mut changes) = ask(&session).map_err(|stop| {
         stop.map(|fault| match fault {
             AccountFault::Login(LoginFault::NotReady) => LinkFault::NotReady,
             fault => LinkFault::Account(fault),
         })
     })?;
-    // A link that changes nothing is only looked at, perhaps by a program that scans mails.
+    // A request without changes only views the link, and may come from a mail scanner.
     if !changes.is_empty() {
-        changes.extend(letter.confirm_address(on));
-        let channel = letter.channel(on.state);
+        changes.extend(payload.confirm_address(on));
+        let channel = payload.channel(on.state);
         channel.record(on.state, &mut changes);
-        if matches!((&letter.maker, letter.purpose, channel), (Maker::Operator, LinkPurpose::Reset, Channel::Trusted))
-        {
-            exposure::restore_role(on.state, user, letter.sub, &mut changes)
+        if matches!(
+            (&payload.creator, payload.purpose, channel),
+            (LinkCreator::Operator, LinkPurpose::Reset, Channel::Trusted)
+        ) {
+            exposure::restore_role(on.state, user, payload.sub, &mut changes)
                 .map_err(|invalid| LinkFault::Account(invalid.into()))?;
         }
         session.is_exposed = exposure::after(on.state, user, &changes).is_some_and(|record| record.has_credential());

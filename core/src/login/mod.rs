@@ -1,11 +1,12 @@
-//! Signing in: a caller presents evidence, such as a password or a passkey, and becomes a user. Users also change their
-//! passwords and factors here. Sessions are in encrypted cookies, so every node accepts them at once, and validates
-//! them against the current state of the user.
+//! User authentication, sessions and self-service credential changes. Sessions are stored in encrypted cookies, so
+//! every node can accept them immediately, and validates them against the user's current state.
 
 mod account;
 mod app_password;
+mod audit_names;
 mod browser;
 mod directory;
+pub(crate) mod encrypted;
 mod enrolment;
 pub(crate) mod exposure;
 pub mod foreign_hash;
@@ -14,7 +15,6 @@ pub mod hbac;
 pub mod imported;
 mod kerberos;
 mod link;
-mod listing;
 mod notification;
 pub mod operator;
 mod own_profile;
@@ -22,56 +22,70 @@ mod passkey;
 mod password;
 mod password_rules;
 mod renewal;
-pub(crate) mod sealed;
-mod second;
+mod second_factor;
 pub mod session;
+mod session_list;
 pub(crate) mod sign_out;
 mod site_session;
 pub mod totp;
-mod typed;
 mod upstream;
 pub mod webauthn;
 
 pub use account::{
-    AccountFault, AddPasskey, ChangePassword, Codes, ContinueAfter, ContinueSession, MIN_PASSWORD_CHARS,
-    NewAuthenticator, NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted,
-    StopSecondFactor, UntieUpstream,
+    AccountFault, AddPasskey, AuthenticatorSetup, BeginPasskeyRegistration, ChangePassword, ConfirmAuthenticator,
+    ContinueSession, DisableSecondFactor, MIN_PASSWORD_CHARS, NewRecoveryCodes, PlainRecoveryCodes, ReissueSession,
+    RemovePasskey, SetUpAuthenticator, UnlinkUpstream,
 };
 pub use app_password::{
     AppPasswordDenial, AppPasswordStatus, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME,
     RevokeAppPasswords, is_app_password,
 };
-pub use browser::KeepInBrowser;
+pub use audit_names::{audit_client_id, audit_user_name};
+pub use browser::IssueBrowserSession;
 pub use directory::{
-    DirectoryAccount, DirectoryBatch, DirectoryUser, HasEnded, Recheck, RecheckPlan, RecheckUser, Rechecked,
+    DirectoryAccount, DirectoryBatch, DirectoryUser, IsDirectoryAccountInactive, Recheck, RecheckOutcome,
+    RecheckPlan, RecheckUser,
 };
-pub(crate) use directory::{DirectoryStatus, Newcomer, newcomer, standing};
+pub(crate) use directory::{DirectoryStatus, NewUserStatus, directory_status, new_user_status};
 pub use enrolment::{
-    BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, Enrolled,
-    Enrolling, EnrolmentProof, FirstFactor, ReadEnrolment, ResumeEnrolment,
+    BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, EnrolmentProof,
+    EnrolmentResult, EnrolmentStatus, FirstFactor, ReadEnrolment, ResumeEnrolment,
 };
 pub use kerberos::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::owner::ReadLinkOwner;
 pub use link::pending::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery, RecordInvitation};
 pub use link::{
-    AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,
-    MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,
+    AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Link, LinkFault, LinkInfo, LinkPurpose, MakeLink,
+    MakeMailedLink, NewPasskeyByLink, ReadLink, RequestedResetLink, UseLink,
 };
-pub use listing::ListSession;
 pub use notification::{CredentialEvent, CredentialNotice};
 pub use own_profile::{
     CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
     RequestEmailChange, SetDisplayName,
 };
-pub use passkey::{AskForPasskey, LogInWithPasskey};
-pub use password::{LogIn, LoggedIn, LoginFault};
+pub use passkey::{BeginPasskeyLogin, LogInWithPasskey};
+pub use password::{IssuedSession, LogIn, LoginFault};
 pub use password_rules::{Weakness, check_password};
-pub use renewal::{RenewSession, Renewed};
-pub use second::{
-    Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,
+pub use renewal::{RenewSession, RenewedSession};
+pub use second_factor::{
+    FactorProof, FirstFactorResult, ReadTicket, SecondFactorOptions, TRUST_TTL_MS, Ticket, TrustBrowser,
+    VerifySecondFactor, admit,
 };
 pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
+pub use session_list::ListSession;
 pub(crate) use site_session::{SiteBinding, SiteSession, SiteSessionFault};
-pub use typed::{client_in_trail, name_in_trail};
-pub use upstream::{LogInFromUpstream, MAX_ACCOUNTS, TieUpstream, UpstreamFault, Vouched};
+pub use upstream::{ExternalIdentity, LinkUpstream, LogInFromUpstream, MAX_ACCOUNTS, UpstreamFault};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    AuthenticatorSetup as SetUpStarted, BeginPasskeyLogin as AskForPasskey, BeginPasskeyRegistration as NewPasskey,
+    ConfirmAuthenticator as NewAuthenticator, DisableSecondFactor as StopSecondFactor, EnrolmentResult as Enrolled,
+    EnrolmentStatus as Enrolling, ExternalIdentity as Vouched, FirstFactorResult as Passed,
+    IsDirectoryAccountInactive as HasEnded, IssueBrowserSession as KeepInBrowser, IssuedSession as LoggedIn,
+    LinkInfo as Opened, LinkUpstream as TieUpstream, PlainRecoveryCodes as Codes, RecheckOutcome as Rechecked,
+    RenewedSession as Renewed, RequestedResetLink as Forgotten, SecondFactorOptions as Awaited,
+    UnlinkUpstream as UntieUpstream, VerifySecondFactor as ShowSecondFactor, audit_client_id as client_in_trail,
+    audit_user_name as name_in_trail,
+};

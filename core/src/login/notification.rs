@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::ask::Change;
 use crate::mutants::{self, Mutant};
-use crate::state::{Authenticator, Credential, Member, Passkey, RecoveryCodes, Sub, View};
+use crate::request::Change;
+use crate::state::{Authenticator, CollectionValue, Credential, Passkey, RecoveryCodes, Sub, View};
 
 /// A change to how a user signs in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -59,7 +59,7 @@ impl CredentialNotice {
         }
         let notices = users.into_iter().filter_map(|(user, events)| {
             let profile = before.user(user)?.profile;
-            // An address that is known to be unverified may belong to a stranger.
+            // An unverified address may not belong to the user.
             let address = profile.email.clone().filter(|_| profile.email_verified != Some(false))?;
             Some(CredentialNotice { user: user.to_owned(), address, events })
         });

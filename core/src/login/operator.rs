@@ -1,6 +1,6 @@
-//! Requests of the operator at the machine itself: whoever can read the node's identity file may administer the node.
-//! Each request is signed with the gossip key in that file, so nothing that an eavesdropper captures can be used again
-//! or elsewhere.
+//! Authenticates operator requests. Read access to a node's identity file grants the right to administer the node.
+//! Each request is signed with the gossip key in that file, so a captured request cannot be replayed or sent to
+//! another node.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,7 +13,7 @@ use crate::time::Wall;
 pub const SCHEME: &str = "Symbolon-Operator";
 /// The header with the signature of [`Request::preflight`].
 pub const PREFLIGHT_HEADER: &str = "symbolon-preflight";
-/// A request is good for this long before and after it was signed.
+/// A request is valid for this long before and after its signing time.
 pub const WINDOW_MS: u64 = 30_000;
 
 /// A prefix of everything that is signed here, so that no other signature of the same key is valid as a request.
@@ -54,7 +54,7 @@ pub struct OperatorProof {
 /// The value of the `Authorization` header.
 pub fn sign(request: &Request<'_>, key: &dyn SigningKey, now: Wall, nonce: [u8; NONCE_BYTES]) -> String {
     let proof = OperatorProof { signed: now, nonce };
-    let signature = key.sign(&signed(request, &proof));
+    let signature = key.sign(&signing_input(request, &proof));
     let bytes = [&now.0.to_be_bytes()[..], &nonce, &signature].concat();
     format!("{SCHEME} {}", URL_SAFE_NO_PAD.encode(bytes))
 }
@@ -62,7 +62,7 @@ pub fn sign(request: &Request<'_>, key: &dyn SigningKey, now: Wall, nonce: [u8; 
 /// Verifies an `Authorization` header of the `Symbolon-Operator` scheme.
 ///
 /// # Errors
-/// What is wrong with the header.
+/// Fails if the header is malformed, its signature is invalid, or its time is outside [`WINDOW_MS`].
 pub fn verify(
     header: &str,
     request: &Request<'_>,
@@ -76,7 +76,7 @@ pub fn verify(
     let (nonce, signature) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(malformed)?;
     let signature: [u8; SIGNATURE_BYTES] = signature.try_into().map_err(|_| malformed)?;
     let proof = OperatorProof { signed: Wall(u64::from_be_bytes(*time)), nonce: *nonce };
-    if !key.verify(&signed(request, &proof), &signature) {
+    if !key.verify(&signing_input(request, &proof), &signature) {
         return Err("the operator request was not signed with this node's identity file");
     }
     if proof.signed.0.abs_diff(now.0) > WINDOW_MS {
@@ -85,9 +85,10 @@ pub fn verify(
     Ok(proof)
 }
 
-fn signed(request: &Request<'_>, proof: &OperatorProof) -> Vec<u8> {
+fn signing_input(request: &Request<'_>, proof: &OperatorProof) -> Vec<u8> {
     let mut hash = Sha256::new();
     for part in [request.method.as_bytes(), request.target.as_bytes(), request.body] {
+        // The length prefix prevents bytes from being moved between the method, the target and the body.
         hash.update((part.len() as u64).to_be_bytes());
         hash.update(part);
     }

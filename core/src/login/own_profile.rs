@@ -6,15 +6,15 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::account::AccountFault;
+use super::encrypted::{self, DecryptError};
 use super::link::Link;
 use super::password::LoginFault;
-use super::sealed::{self, UnsealFault};
 use super::session::Session;
-use crate::ask::{Change, Context, Decided, Decision, Details, Revocation, Stop};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Revocation};
 use crate::state::name::{display_name, email_address};
-use crate::state::{Activity, DataKey, EmailChange, Member, Profile, Sub, User, View};
+use crate::state::{Activity, CollectionValue, DataKey, EmailChange, Profile, Sub, User, View};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon email change v1";
@@ -98,7 +98,7 @@ pub enum EmailLinkFault {
 
 /// The encrypted content of a link. The stored request with this ID has the expiry and the cutoffs.
 #[derive(Encode, Decode)]
-struct Content {
+struct EmailLinkPayload {
     #[n(0)]
     user: String,
     #[n(1)]
@@ -131,7 +131,7 @@ impl Decision for SetDisplayName {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         let (user, key) = (user_of(on, &self.session)?, &self.session.user);
         check_unmanaged(on.state, key, "name")?;
         let name = Some(display_name(&self.name)).filter(|name| !name.is_empty());
@@ -158,12 +158,12 @@ impl Decision for RequestEmailChange {
         self.session.user.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
+    fn details(&self, _: &View) -> AuditDetails {
         email_address(&self.address).into_iter().map(|address| ("email".to_owned(), json!(address))).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<EmailConfirmation, AccountFault> {
-        self.session.permit(on)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailConfirmation, AccountFault> {
+        self.session.check_recent(on)?;
         let (user, key) = (user_of(on, &self.session)?, &self.session.user);
         check_unmanaged(on.state, key, "email")?;
         let address = email_address(&self.address)?;
@@ -174,8 +174,8 @@ impl Decision for RequestEmailChange {
             return Err(Invalid::new("email", "this is already your verified email address").into());
         }
         let (id, expires) = (*on.crypto.bytes(), Wall(on.now.wall.0.saturating_add(LINK_TTL_MS)));
-        let content = Content { user: key.clone(), sub: user.sub, address: address.clone(), id };
-        let value = sealed::hide_value(on, LABEL, &content).ok_or(LoginFault::NotReady)?;
+        let content = EmailLinkPayload { user: key.clone(), sub: user.sub, address: address.clone(), id };
+        let value = encrypted::encrypt_value(on, LABEL, &content).ok_or(LoginFault::NotReady)?;
         let url = format!("{}/ui/confirm-email/{}", on.state.config.issuer.trim_end_matches('/'), *value);
         let known = on.state.cutoffs(&EmailChange::subjects(key)).to_text();
         let former = user.profile.email.clone();
@@ -196,7 +196,7 @@ impl Decision for CancelEmailChange {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         user_of(on, &self.session)?;
         let key = &self.session.user;
         let stored = on.state.value(EmailChange::COLLECTION, key);
@@ -205,16 +205,16 @@ impl Decision for CancelEmailChange {
 }
 
 /// Decrypts a link, and validates it against its user's pending request.
-fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Stop<EmailLinkFault>> {
+fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), EarlyExit<EmailLinkFault>> {
     let view = on.state;
     if !view.may(Activity::Validate) {
         return Err(EmailLinkFault::NotReady.into());
     }
-    let content: Content = sealed::show_value(on, LABEL, link).map_err(|fault| match fault {
-        UnsealFault::Void => EmailLinkFault::Invalid.into(),
-        UnsealFault::Missing(key) => Stop::Missing(view.newer(key), EmailLinkFault::Invalid),
+    let content: EmailLinkPayload = encrypted::decrypt_value(on, LABEL, link).map_err(|fault| match fault {
+        DecryptError::Invalid => EmailLinkFault::Invalid.into(),
+        DecryptError::Missing(key) => EarlyExit::Missing(view.newer(key), EmailLinkFault::Invalid),
     })?;
-    let Content { user: key, sub, address, id } = content;
+    let EmailLinkPayload { user: key, sub, address, id } = content;
     let pending = view.pending_email(&key, on.now.wall);
     let pending = pending.filter(|pending| view.check(&(&*key, *pending), on.now.wall).is_ok());
     let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
@@ -224,7 +224,7 @@ fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Stop<
     };
     let Some(user) = view.user(&key).filter(is_valid) else {
         // The request may have been made on another node a moment ago.
-        return Err(Stop::Missing(view.referenced(DataKey::User(key)), EmailLinkFault::Invalid));
+        return Err(EarlyExit::Missing(view.referenced(DataKey::User(key)), EmailLinkFault::Invalid));
     };
     let replaced = user.profile.email.clone().filter(|former| *former != address);
     Ok((EmailLink { user: key, address, replaced, was_verified: user.profile.verified_address().is_some() }, user))
@@ -236,7 +236,7 @@ impl Decision for ReadEmailLink {
 
     const NAME: &'static str = "read_email_link";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<EmailLink, EmailLinkFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
         Ok((open(on, &self.link)?.0, Vec::new()))
     }
 }
@@ -251,7 +251,7 @@ impl Decision for ConfirmEmailChange {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<EmailLink, EmailLinkFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
         let (link, user) = open(on, &self.link)?;
         let (key, address) = (link.user.as_str(), link.address.as_str());
         if key != self.user {

@@ -1,23 +1,23 @@
-//! Log-in with a password. The cluster has the passwords of some users; those of all others are checked by the directory, where there is
-//! one.
+//! Password sign-in. Passwords stored in the cluster are verified locally, and all others by the directory, if one is
+//! configured.
 
 use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
 use super::directory::reinstate;
-use super::second::{self, Passed};
+use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
-use super::upstream::{self, UpstreamFault, Vouched};
-use crate::ask::{Attested, Change, Context, Decided, Decision, Inquiry, Stop, Work};
+use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::Upstream;
 use crate::mutants::{self, Mutant};
-use crate::state::name::form;
+use crate::request::{Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Work};
+use crate::state::name::normalize_name;
 use crate::state::{Activity, Credential, DataKey, ImportedPassword, Namespace, Sub, View};
 
 /// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
 /// with the parameters of real hashes.
-pub(super) const NOBODY: &str =
+pub(super) const DUMMY_HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
 
 /// Checks a password. It opens a session, unless the user has to present a second factor.
@@ -28,45 +28,45 @@ pub struct LogIn {
     pub password: Zeroizing<String>,
 }
 
-/// A session that was opened.
-pub struct LoggedIn {
-    /// The sealed cookie value.
+/// A new session and its cookie.
+pub struct IssuedSession {
+    /// The encrypted cookie value.
     pub cookie: Zeroizing<String>,
-    /// The session in it.
+    /// The session that the cookie contains.
     pub session: Session,
 }
 
-/// Why nobody was logged in.
+/// The reason why a sign-in failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoginFault {
-    /// User name or password is wrong, or the user is disabled; the answer does not tell which.
+    /// The username or password is incorrect, or the user is disabled. The response does not reveal which.
     #[error("incorrect username or password")]
     BadCredentials,
     /// The second factor is wrong, or was used before.
     #[error("the code is incorrect or has already been used: enter a new code")]
     WrongCode,
-    /// Too much time went by since the first factor, or the user changed meanwhile.
+    /// The sign-in attempt has expired, or the account changed after the first factor.
     #[error("this attempt has timed out or your account has changed: sign in again")]
     TooLate,
     /// A passkey was not accepted.
     #[error("the passkey was not accepted: {0}")]
     Passkey(&'static str),
-    /// The directory, in which this user would have a password, does not answer.
+    /// The directory that must verify this user is unavailable.
     #[error("your account cannot be verified because the directory is unreachable: try again later")]
     DirectorySilent,
-    /// The password is right, but has to be changed in the directory first.
+    /// The password is correct, but must be changed in the directory first.
     #[error("your password has expired or was reset: change it in the directory first")]
     MustChange,
-    /// The password is right, but the account in the directory is locked, or has ended.
+    /// The password is correct, but the directory account is locked or has expired.
     #[error("your directory account is locked or has expired")]
     Ended,
-    /// This node opens no sessions now.
+    /// This node is not ready to open sessions.
     #[error("this node is not ready")]
     NotReady,
 }
 
 impl Decision for LogIn {
-    type Value = Passed;
+    type Value = FirstFactorResult;
     type Fault = LoginFault;
 
     const NAME: &'static str = "login";
@@ -75,56 +75,58 @@ impl Decision for LogIn {
         self.username.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Passed, LoginFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, LoginFault> {
         // A node that may lack the current password checks none, so that the attempt does not count.
         if !on.state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
         }
-        self.authenticate(on).map_err(Stop::of_guess)
+        self.authenticate(on).map_err(EarlyExit::into_failed_guess)
     }
 }
 
 /// The credential of a user whose password is kept here, and not in the directory.
-fn password_of<'a>(state: &'a View, name: &str) -> Option<&'a Credential> {
+fn local_credential<'a>(state: &'a View, name: &str) -> Option<&'a Credential> {
     state.user(name)?;
     state.credential(name).filter(|credential| !credential.is_in_directory())
 }
 
 impl LogIn {
-    fn authenticate(&self, on: &Context<'_>) -> Decided<Passed, LoginFault> {
+    fn authenticate(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, LoginFault> {
         let (state, typed) = (on.state, self.username.as_str());
-        let is_ours = |name: &Arc<str>| password_of(state, name).is_some();
+        let is_local = |name: &Arc<str>| local_credential(state, name).is_some();
         let named = state.find_named(typed);
         let (user, directory) = match state.directory() {
-            // People of the directory may sign in with the e-mail address that the directory has. A user with the same
-            // address and a password here takes precedence.
-            Some(directory) if !named.as_ref().is_some_and(is_ours) => {
-                (state.find_by_address(typed).filter(is_ours), Some(directory))
+            // Directory users may sign in with their email address. A user with the same address and a local password
+            // takes precedence.
+            Some(directory) if !named.as_ref().is_some_and(is_local) => {
+                (state.find_by_address(typed).filter(is_local), Some(directory))
             }
             Some(_) | None => (named.or_else(|| state.find_by_address(typed)), None),
         };
         let name = match (&user, directory) {
-            (None, Some(directory)) => return self.judge_by_directory(on, directory),
+            (None, Some(directory)) => return self.check_in_directory(on, directory),
             (user, _) => user.as_deref().unwrap_or_default(),
         };
         match (self.check(on, name)?, directory) {
-            (Some(sub), _) => Ok((second::admit(on, name, sub, amr::PASSWORD)?, self.upgrade(on, name, sub)?)),
-            (None, Some(directory)) => self.judge_by_directory(on, directory),
+            (Some(sub), _) => Ok((second_factor::admit(on, name, sub, amr::PASSWORD)?, self.upgrade(on, name, sub)?)),
+            (None, Some(directory)) => self.check_in_directory(on, directory),
             (None, None) => Err(self.fail(on, LoginFault::BadCredentials)),
         }
     }
 
-    /// The user with this login name, if the password is right. An unknown name costs the same work, so that the time does not reveal it.
-    fn check(&self, on: &Context<'_>, name: &str) -> Result<Option<Sub>, Stop<LoginFault>> {
-        let user = on.state.user(name).filter(|user| !user.is_disabled && password_of(on.state, name).is_some());
+    /// Returns the user's subject identifier if the password is correct. An unknown name costs the same work, so that
+    /// timing does not reveal it.
+    fn check(&self, on: &Context<'_>, name: &str) -> Result<Option<Sub>, EarlyExit<LoginFault>> {
+        let user = on.state.user(name).filter(|user| !user.is_disabled && local_credential(on.state, name).is_some());
         let known = user.map(|_| on.state.passwords(name)).unwrap_or_default();
         let hashes: Option<Vec<&str>> = known.iter().map(|one| on.state.password_hash(name, one)).collect();
         let (user, hashes) = (user.filter(|_| hashes.is_some()), hashes.unwrap_or_default());
-        for hash in if hashes.is_empty() { &[NOBODY][..] } else { &hashes } {
+        // Concurrent password changes leave several hashes, and the password must match all of them.
+        for hash in if hashes.is_empty() { &[DUMMY_HASH][..] } else { &hashes } {
             match on.known.verified(hash) {
                 None => {
                     let (password, hash) = (self.password.clone(), (*hash).to_owned());
-                    return Err(Stop::Work(Work::VerifyPassword { password, hash }));
+                    return Err(EarlyExit::Work(Work::VerifyPassword { password, hash }));
                 }
                 Some(false) => return Ok(None),
                 Some(true) => {}
@@ -135,11 +137,11 @@ impl LogIn {
 
     /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
     /// not a new password.
-    fn upgrade(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, Stop<LoginFault>> {
+    fn upgrade(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
         let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.may(Activity::Issue(on.now))) else {
             return Ok(Vec::new());
         };
-        let work = || Stop::Work(Work::HashPassword { password: self.password.clone() });
+        let work = || EarlyExit::Work(Work::HashPassword { password: self.password.clone() });
         let hash = on.known.hashed().ok_or_else(work)?.to_owned();
         let change = if mutants::on(Mutant::RehashRewritesCredential) {
             Change::put(name, &Credential::new(hash, on.now.wall, sub))
@@ -149,36 +151,45 @@ impl LogIn {
         Ok(change.into_iter().collect())
     }
 
-    /// Refuses the log-in, unless another node knows more: the user may have been added there, or their password changed, a moment ago.
-    fn fail(&self, on: &Context<'_>, fault: LoginFault) -> Stop<LoginFault> {
-        let meant = on.state.meant_user(&self.username);
-        Stop::Missing(on.state.newer(DataKey::User(meant.to_string())), fault)
+    /// Rejects the sign-in unless a peer has newer data: the user may just have been added there, or changed their
+    /// password.
+    fn fail(&self, on: &Context<'_>, fault: LoginFault) -> EarlyExit<LoginFault> {
+        let user_key = on.state.resolve_login_name(&self.username);
+        EarlyExit::Missing(on.state.newer(DataKey::User(user_key.to_string())), fault)
     }
 
-    fn judge_by_directory(&self, on: &Context<'_>, directory: &Upstream) -> Decided<Passed, LoginFault> {
+    fn check_in_directory(
+        &self,
+        on: &Context<'_>,
+        directory: &Upstream,
+    ) -> DecisionResult<FirstFactorResult, LoginFault> {
         // Some directories report success for a name without a password (RFC 4513, section 5.1.2).
         if self.password.is_empty() || self.username.is_empty() {
             return Err(self.fail(on, LoginFault::BadCredentials));
         }
         // The directory may know a renamed user by the alias, or only by the original name.
-        let renamed =
-            on.state.find_by_alias(Namespace::Users, &self.username).filter(|key| form(key) != form(&self.username));
+        let renamed = on
+            .state
+            .find_by_alias(Namespace::Users, &self.username)
+            .filter(|key| normalize_name(key) != normalize_name(&self.username));
         let renamed = renamed.and_then(|key| Some((key, on.state.credential(key)?.directory_subject()?)));
-        let retry = renamed.filter(|_| on.known.attested() == Some(&Attested::Nobody));
-        let (subject, claims) = match on.known.attestations().nth(usize::from(retry.is_some())) {
-            Some(Attested::Person { subject, claims }) if retry.is_none_or(|(_, own)| own == subject) => {
+        let retry = renamed.filter(|_| on.known.directory_response() == Some(&DirectoryResponse::Nobody));
+        let (subject, claims) = match on.known.directory_responses().nth(usize::from(retry.is_some())) {
+            Some(DirectoryResponse::Person { subject, claims }) if retry.is_none_or(|(_, own)| own == subject) => {
                 (subject.clone(), claims.clone())
             }
-            Some(Attested::Person { .. } | Attested::Nobody) => return Err(self.fail(on, LoginFault::BadCredentials)),
-            Some(Attested::Silent) => return Err(self.fail(on, LoginFault::DirectorySilent)),
+            Some(DirectoryResponse::Person { .. } | DirectoryResponse::Nobody) => {
+                return Err(self.fail(on, LoginFault::BadCredentials));
+            }
+            Some(DirectoryResponse::Silent) => return Err(self.fail(on, LoginFault::DirectorySilent)),
             None => {
                 let username = retry.map_or(self.username.as_str(), |(key, _)| key).to_owned();
                 let password = self.password.clone();
-                return Err(Stop::Work(Work::AskDirectory(Inquiry::Password { username, password })));
+                return Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Password { username, password })));
             }
         };
-        let who = Vouched { upstream: directory.name.clone(), subject, claims, authenticated: None };
-        let (passed, mut changes) = upstream::let_in(&who, directory, on, amr::PASSWORD).map_err(|stop| {
+        let identity = ExternalIdentity { upstream: directory.name.clone(), subject, claims, authenticated: None };
+        let (result, mut changes) = upstream::sign_in(&identity, directory, on, amr::PASSWORD).map_err(|stop| {
             stop.map(|fault| match fault {
                 UpstreamFault::NotReady => LoginFault::NotReady,
                 UpstreamFault::MustChange => LoginFault::MustChange,
@@ -186,8 +197,8 @@ impl LogIn {
                 _ => LoginFault::BadCredentials,
             })
         })?;
-        changes.extend(reinstate(on.state, directory, &who.subject));
-        Ok((passed, changes))
+        changes.extend(reinstate(on.state, directory, &identity.subject));
+        Ok((result, changes))
     }
 }
 
@@ -198,7 +209,7 @@ impl std::fmt::Debug for LogIn {
     }
 }
 
-impl std::fmt::Debug for LoggedIn {
+impl std::fmt::Debug for IssuedSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("LoggedIn").field("session", &self.session).finish_non_exhaustive()
     }

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::MIN_PASSWORD_CHARS;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::name::password_form;
+use crate::state::name::normalize_password;
 use crate::state::{Namespace, Profile, View};
 
 /// Common passwords in lowercase, one per line, sorted by byte value.
@@ -99,7 +99,7 @@ impl View {
 /// The reason why the password is not acceptable.
 pub fn check_password(password: &str, min_chars: usize, names: &[&str]) -> Result<(), Weakness> {
     // The length is that of the normal form, in which a letter and its accent are one character.
-    let form = password_form(password);
+    let form = normalize_password(password);
     if form.chars().count() < min_chars {
         return Err(Weakness::Short(min_chars));
     }
@@ -121,7 +121,7 @@ pub fn check_password(password: &str, min_chars: usize, names: &[&str]) -> Resul
 /// Each name as a whole and each of its words, in lowercase.
 fn name_parts(names: &[&str]) -> Vec<String> {
     let parts = names.iter().flat_map(|name| name.split(|c: char| !c.is_alphanumeric()).chain([*name]));
-    parts.map(|part| password_form(part).to_lowercase()).collect()
+    parts.map(|part| normalize_password(part).to_lowercase()).collect()
 }
 
 /// The lowest total over all ways to divide the password into single characters and predictable parts.

@@ -7,12 +7,12 @@
 
 use zeroize::Zeroizing;
 
-use super::password::{LoggedIn, LoginFault};
+use super::password::{IssuedSession, LoginFault};
 use super::session::{self, Session};
-use crate::ask::{Change, Context, Decided, Decision};
 use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, Client, SessionClients, Subject, View};
+use crate::request::{Change, Context, Decision, DecisionResult};
+use crate::state::{Capability, Client, CutoffSubject, SessionClients, View};
 
 /// Decides whether a sign-in that just succeeded continues the caller's former session. It does not validate the new
 /// session, so it is for this purpose only.
@@ -25,15 +25,15 @@ pub struct RenewSession {
 
 /// The result of [`RenewSession`].
 #[derive(Debug)]
-pub struct Renewed {
+pub struct RenewedSession {
     /// The session and cookie that the caller gets.
-    pub logged_in: LoggedIn,
+    pub logged_in: IssuedSession,
     /// The former session, if it was not continued. It must be ended before its cookie is overwritten.
     pub replaced: Option<Session>,
 }
 
 impl Decision for RenewSession {
-    type Value = Renewed;
+    type Value = RenewedSession;
     type Fault = LoginFault;
 
     const NAME: &'static str = "renew_session";
@@ -42,8 +42,9 @@ impl Decision for RenewSession {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Renewed, LoginFault> {
-        let former = session::unended(on, &self.former).filter(|_| !mutants::on(Mutant::SessionNotContinued));
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<RenewedSession, LoginFault> {
+        let former =
+            session::revocable_session(on, &self.former).filter(|_| !mutants::on(Mutant::SessionNotContinued));
         let (session, replaced, change) = match former.as_ref().and_then(|former| self.continued(on, former)) {
             Some(session) => {
                 let change = keep_clients(on.state, &session);
@@ -52,7 +53,7 @@ impl Decision for RenewSession {
             None => (self.session.clone(), former, None),
         };
         let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
-        Ok((Renewed { logged_in: LoggedIn { cookie, session }, replaced }, change.into_iter().collect()))
+        Ok((RenewedSession { logged_in: IssuedSession { cookie, session }, replaced }, change.into_iter().collect()))
     }
 }
 
@@ -93,6 +94,6 @@ fn keep_clients(view: &View, session: &Session) -> Option<Change> {
         let (user, sub, known) = (session.user.clone(), session.sub.0, session.known.to_text());
         is_needed.then(|| SessionClients { user, sub, known, ..SessionClients::default() })
     })?;
-    let owner = Some(Subject::User(&session.user).entry());
+    let owner = Some(CutoffSubject::User(&session.user).entry());
     Some(Change::Enter { entry, value: clients.write(), expiry: session.expires, owner })
 }

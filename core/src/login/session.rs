@@ -1,5 +1,6 @@
-//! Browser sessions. All data of a session is in its cookie, encrypted under a wrapping key of the cluster; nodes share only which sessions were
-//! ended. Groups are not in the cookie: the user's current groups count.
+//! Browser sessions. A session's data is stored in its cookie, encrypted under a wrapping key, so validating it needs
+//! only the replicated revocations and the user's state. Groups are not in the cookie, so membership changes apply to
+//! existing sessions.
 
 use std::borrow::Cow;
 
@@ -8,13 +9,13 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
 use zeroize::Zeroizing;
 
-use crate::ask::{Context, Outcome, Question};
 use crate::codec;
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
+use crate::request::{Context, Outcome, Question};
 use crate::state::{
-    Activity, CredentialKind, DataKey, DenialReason, EntryId, KnownCutoffs, Rejection, Requirements, Revocable, Sub,
-    Subject, Validity, View, WrappingKey, WrappingKeyId, enforce,
+    Activity, CredentialKind, CutoffSubject, DataKey, DenialReason, EntryId, KnownCutoffs, Rejection, Requirements,
+    Revocable, Sub, Validity, View, WrappingKey, WrappingKeyId, enforce,
 };
 use crate::time::Wall;
 
@@ -25,24 +26,26 @@ pub const COOKIE_OVER_TLS: &str = "__Host-symbolon_session";
 /// The most characters in a cookie value, within the limit of browsers.
 pub const MAX_COOKIE_CHARS: usize = 3800;
 
-/// Ways of authenticating (RFC 8176, section 2).
+/// Authentication method reference (`amr`) values (RFC 8176, section 2).
 pub mod amr {
     /// A password.
     pub const PASSWORD: &str = "pwd";
-    /// A code that works once.
+    /// A one-time password.
     pub const CODE: &str = "otp";
     /// A key that never leaves its device.
     pub const HARDWARE_KEY: &str = "hwk";
     /// A key that may be copied to other devices.
     pub const SOFTWARE_KEY: &str = "swk";
-    /// An upstream provider vouches for the person. No value for this is registered.
+    /// Federated sign-in at an upstream provider. This value is not registered.
     pub const UPSTREAM: &str = "fed";
     /// A Kerberos ticket. The registered name stands for Windows integrated authentication.
     pub const KERBEROS: &str = "wia";
     /// An invitation or reset link. A session that began with one serves only that link's page, so apps never see this value.
     pub const LINK: &str = "link";
     /// More than one factor.
-    pub const SEVERAL: &str = "mfa";
+    pub const MFA: &str = "mfa";
+    #[doc(hidden)]
+    pub use self::MFA as SEVERAL;
 }
 
 /// The fault of a session that was ended before it expired.
@@ -52,7 +55,7 @@ const VERSION: u8 = 2;
 const KEY_ID_END: usize = 17;
 const NONCE_END: usize = 29;
 
-/// A session that somebody opened by signing in.
+/// A signed-in user's session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
     /// The session id, by which the session can be ended.
@@ -65,11 +68,11 @@ pub struct Session {
     pub authenticated: Wall,
     /// When this cookie of the session expires.
     pub expires: Wall,
-    /// The cutoffs that were known when the session was opened: of everybody, and of the user.
+    /// The cluster-wide cutoffs and the user's cutoffs that were known when the session was opened.
     pub known: KnownCutoffs,
     /// How the user authenticated, by the names of RFC 8176: `pwd`, `otp`, `hwk`, `swk`, `mfa`.
     pub amr: Vec<String>,
-    /// Whether somebody opened the session on a page. False if a program logged in, and in cookies of older builds.
+    /// Whether the session was opened on a sign-in page. False for API sign-ins, and in cookies of older builds.
     pub in_browser: bool,
     /// Whether the user selected "Stay signed in". Otherwise the browser discards the cookie when it closes.
     pub stays: bool,
@@ -106,7 +109,7 @@ struct SessionCookie<'a> {
     in_browser: Option<bool>,
     #[n(8)]
     stays: Option<bool>,
-    /// Absent if it equals [`assumed_beginning`].
+    /// Absent if it equals [`assumed_start`].
     #[n(9)]
     began: Option<Wall>,
     #[n(10)]
@@ -115,7 +118,7 @@ struct SessionCookie<'a> {
     is_exposed: Option<bool>,
 }
 
-/// Finds the session in a cookie.
+/// Decrypts and validates a session cookie.
 pub struct OpenSession {
     /// The cookie's value.
     pub cookie: Zeroizing<String>,
@@ -126,13 +129,13 @@ pub struct OpenSession {
 #[derive(Debug)]
 pub struct OpenLinkSession(pub OpenSession);
 
-/// Why a cookie opens no session.
+/// The reason why a session cookie was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionFault {
     /// No node accepts the cookie: it is not genuine, or the session has ended.
     #[error("{0}")]
     Void(&'static str),
-    /// This node does not know yet which sessions ended while it was away.
+    /// This node may lack revocations from the time when it was offline.
     #[error("this node is not ready and may lack session revocations")]
     NotYet,
 }
@@ -142,9 +145,9 @@ pub fn cookie_name(over_tls: bool) -> &'static str {
     if over_tls { COOKIE_OVER_TLS } else { COOKIE }
 }
 
-/// Opens a session for a user who authenticated just now, with the methods in `amr`. `None` while there is no wrapping
-/// key to seal with.
-pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zeroizing<String>, Session)> {
+/// Creates a session and its cookie for a user who has just authenticated with the methods in `amr`. Returns `None`
+/// while there is no wrapping key, or if the cookie would be too long.
+pub fn issue(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zeroizing<String>, Session)> {
     let (view, now) = (on.state, on.now.wall);
     let session = Session {
         sid: *on.crypto.bytes(),
@@ -152,8 +155,8 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
         sub,
         authenticated: now,
         expires: now.after(view.session_ttl()),
-        known: view.cutoffs(&Subject::of_user(user)),
-        amr: amr.iter().map(|&way| way.to_owned()).collect(),
+        known: view.cutoffs(&CutoffSubject::of_user(user)),
+        amr: amr.iter().map(|&method| method.to_owned()).collect(),
         in_browser: false,
         stays: false,
         began: now,
@@ -194,14 +197,14 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
         amr: amr.clone(),
         in_browser: in_browser.then_some(true),
         stays: stays.then_some(true),
-        began: Some(*began).filter(|began| *began != assumed_beginning(*authenticated, *expires)),
+        began: Some(*began).filter(|began| *began != assumed_start(*authenticated, *expires)),
         earlier_sign_ins: (!earlier_sign_ins.is_empty()).then(|| earlier_sign_ins.clone()),
         is_exposed: is_exposed.then_some(true),
     };
     let nonce = *crypto.bytes::<12>();
     let mut out = Vec::from([VERSION]);
     out.extend_from_slice(&key.id.0);
-    let plaintext = Zeroizing::new(codec::bytes_of(&sealed));
+    let plaintext = Zeroizing::new(codec::to_cbor(&sealed));
     let aad = aad(&out, &view.config.cluster);
     out.extend_from_slice(&nonce);
     out.extend_from_slice(&crypto.aead.seal(key.session(), &nonce, &aad, &plaintext));
@@ -211,7 +214,7 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
 impl Session {
     /// Whether the user presented several factors, or a passkey that verified them.
     pub fn is_mfa(&self) -> bool {
-        self.amr.iter().any(|method| method == amr::SEVERAL)
+        self.amr.iter().any(|method| method == amr::MFA)
     }
 
     /// Whether the sign-in satisfies the policies that apply to its user now.
@@ -276,37 +279,41 @@ impl OpenSession {
         }
     }
 
-    /// If the cluster has no such wrapping key, the cookie is refused at once, so that garbage causes no question to peers.
+    /// Validates the cookie without applying sign-in policies. An unknown wrapping key ID is rejected immediately, so
+    /// that arbitrary input cannot trigger peer lookups.
     pub(super) fn open_without_policy(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
-        let void = |why| Outcome::answer(Err(SessionFault::Void(why)));
+        let reject = |reason| Outcome::answer(Err(SessionFault::Void(reason)));
         if !on.state.may(Activity::Validate) {
             return Outcome::answer(Err(SessionFault::NotYet));
         }
-        let Some(sealed) = Cookie::parse(&self.cookie) else { return void("the session cookie is malformed") };
+        let Some(sealed) = EncryptedCookie::parse(&self.cookie) else {
+            return reject("the session cookie is malformed");
+        };
         let Some(key) = on.state.wrapping.get(sealed.key) else {
-            let why = "the session cookie's wrapping key is unknown or unavailable";
+            let reason = "the session cookie's wrapping key is unknown or unavailable";
             return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key) {
-                true => {
-                    Outcome::Missing(on.state.newer(DataKey::WrappingKey(sealed.key)), Err(SessionFault::Void(why)))
-                }
-                false => void(why),
+                true => Outcome::Missing(
+                    on.state.newer(DataKey::WrappingKey(sealed.key)),
+                    Err(SessionFault::Void(reason)),
+                ),
+                false => reject(reason),
             };
         };
         let Some(session) = sealed.decrypt(on, key) else {
-            return void("the session cookie failed verification");
+            return reject("the session cookie failed verification");
         };
         match on.state.check(&session, on.now.wall) {
             Ok(()) => Outcome::answer(Ok(session)),
             Err(Rejection::Unavailable) => Outcome::answer(Err(SessionFault::NotYet)),
-            Err(Rejection::Expired) => void("the session has expired"),
-            Err(Rejection::NotYetValid) => void("the session's start time is in the future"),
+            Err(Rejection::Expired) => reject("the session has expired"),
+            Err(Rejection::NotYetValid) => reject("the session's start time is in the future"),
             Err(Rejection::UnknownUser) => Outcome::Missing(
                 on.state.referenced(DataKey::User(session.user)),
                 Err(SessionFault::Void("the session's user no longer exists")),
             ),
-            Err(Rejection::ReplacedUser) => void("the session's username now belongs to another user"),
-            Err(Rejection::DisabledUser) => void("the user is disabled"),
-            Err(_) => void(REVOKED),
+            Err(Rejection::ReplacedUser) => reject("the session's username now belongs to another user"),
+            Err(Rejection::DisabledUser) => reject("the user is disabled"),
+            Err(_) => reject(REVOKED),
         }
     }
 }
@@ -314,23 +321,23 @@ impl OpenSession {
 /// The session of a cookie, if a sign-out would still end something. That includes a cookie that has expired while an
 /// earlier cookie of its session, and the refresh tokens that came from it, are still valid. The result does not prove
 /// that the user is signed in.
-pub(crate) fn unended(on: &Context<'_>, cookie: &str) -> Option<Session> {
-    let (view, now, sealed) = (on.state, on.now.wall, Cookie::parse(cookie)?);
+pub(crate) fn revocable_session(on: &Context<'_>, cookie: &str) -> Option<Session> {
+    let (view, now, sealed) = (on.state, on.now.wall, EncryptedCookie::parse(cookie)?);
     let session = sealed.decrypt(on, view.wrapping.get(sealed.key)?)?;
     // A session that began under a fast clock is not valid yet, but would be later.
-    let is_unended = !has_ended(view, &session, now.max(session.authenticated).max(session.began))
+    let is_revocable = !has_ended(view, &session, now.max(session.authenticated).max(session.began))
         || view.listed_session(&session.user, session.sid, now).is_some();
-    is_unended.then_some(session)
+    is_revocable.then_some(session)
 }
 
-struct Cookie {
+struct EncryptedCookie {
     bytes: Vec<u8>,
     key: WrappingKeyId,
     nonce: [u8; 12],
 }
 
-impl Cookie {
-    fn parse(cookie: &str) -> Option<Cookie> {
+impl EncryptedCookie {
+    fn parse(cookie: &str) -> Option<EncryptedCookie> {
         if cookie.len() > MAX_COOKIE_CHARS {
             return None;
         }
@@ -340,7 +347,7 @@ impl Cookie {
         }
         let key = WrappingKeyId(bytes.get(1..KEY_ID_END)?.try_into().ok()?);
         let nonce = bytes.get(KEY_ID_END..NONCE_END)?.try_into().ok()?;
-        Some(Cookie { bytes, key, nonce })
+        Some(EncryptedCookie { bytes, key, nonce })
     }
 
     fn decrypt(&self, on: &Context<'_>, key: &WrappingKey) -> Option<Session> {
@@ -362,7 +369,7 @@ fn read(plaintext: &[u8]) -> Option<Session> {
         amr: if cookie.amr.is_empty() { vec![amr::PASSWORD.to_owned()] } else { cookie.amr },
         in_browser: cookie.in_browser.unwrap_or_default(),
         stays: cookie.stays.unwrap_or_default(),
-        began: cookie.began.unwrap_or(assumed_beginning(cookie.authenticated, cookie.expires)),
+        began: cookie.began.unwrap_or(assumed_start(cookie.authenticated, cookie.expires)),
         earlier_sign_ins: cookie.earlier_sign_ins.unwrap_or_default(),
         is_exposed: cookie.is_exposed.unwrap_or_default(),
     };
@@ -371,7 +378,7 @@ fn read(plaintext: &[u8]) -> Option<Session> {
 
 /// The earliest time at which a session with one cookie can have begun. An upstream provider may have authenticated
 /// the user long before.
-fn assumed_beginning(authenticated: Wall, expires: Wall) -> Wall {
+fn assumed_start(authenticated: Wall, expires: Wall) -> Wall {
     authenticated.max(expires.before(CUTOFF_TTL))
 }
 
@@ -388,7 +395,7 @@ impl Revocable for Session {
         require.unexpired(self.expires)?;
         // A provider's sign-in can be older than the session, and would seem recent once a fast clock is corrected.
         require.issued(self.authenticated.max(self.began))?;
-        enforce(Mutant::CutoffUnread, require.cutoffs(&Subject::of_user(&self.user), &self.known))?;
+        enforce(Mutant::CutoffUnread, require.cutoffs(&CutoffSubject::of_user(&self.user), &self.known))?;
         enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
         require.user(&self.user, self.sub)?;
         require.exposure_for_role(&self.user, self.is_exposed)
@@ -404,3 +411,7 @@ impl std::fmt::Debug for OpenSession {
         f.write_str("OpenSession")
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::issue as seal;

@@ -1,8 +1,8 @@
 //! The record of a sign-out, which must outlive every cookie of the session.
 
-use crate::ask::{Change, Context};
 use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context};
 use crate::state::{Capability, EntryId};
 use crate::time::Wall;
 

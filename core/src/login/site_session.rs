@@ -7,13 +7,13 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
 
 use super::session::{self, MAX_COOKIE_CHARS, Session, amr};
-use crate::ask::{Context, Stop};
 use crate::codec;
 use crate::config::SITE_CODE_TTL;
 use crate::mutants::{self, Mutant};
+use crate::request::{Context, EarlyExit};
 use crate::state::{
-    CredentialKind, DataKey, DenialReason, KnownCutoffs, Rejection, Requirements, Revocable, SiteOrigin, Sub,
-    Subject, Validity, View, WrappingKeyId, enforce,
+    CredentialKind, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Rejection, Requirements, Revocable,
+    SiteOrigin, Sub, Validity, View, WrappingKeyId, enforce,
 };
 use crate::time::Wall;
 
@@ -53,7 +53,7 @@ pub(crate) enum SiteSessionFault {
 }
 
 #[derive(Encode, Decode)]
-struct Encoded<'a> {
+struct SiteCookiePayload<'a> {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     sid: [u8; 16],
@@ -98,7 +98,10 @@ impl Revocable for (&str, &SiteSession) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (app, SiteSession { session, app_cutoffs, .. }) = *self;
         enforce(Mutant::SiteCookieOutlivesSession, session.dependencies(require))?;
-        enforce(Mutant::SiteCookieOutlivesDenial, require.cutoffs(&Subject::of_app(&session.user, app), app_cutoffs))
+        enforce(
+            Mutant::SiteCookieOutlivesDenial,
+            require.cutoffs(&CutoffSubject::of_app(&session.user, app), app_cutoffs),
+        )
     }
 }
 
@@ -106,7 +109,7 @@ impl SiteSession {
     /// The caller has checked that the session may use the app.
     pub fn new(on: &Context<'_>, session: Session, app: &str) -> SiteSession {
         SiteSession {
-            app_cutoffs: on.state.cutoffs(&Subject::of_app(&session.user, app)),
+            app_cutoffs: on.state.cutoffs(&CutoffSubject::of_app(&session.user, app)),
             session,
             issued: on.now.wall,
         }
@@ -117,7 +120,7 @@ impl SiteSession {
         let (key, session) = (on.state.wrapping.sealing()?, &self.session);
         let [cutoffs, app_cutoffs] =
             [&session.known, &self.app_cutoffs].map(|known| (!known.is_empty()).then(|| known.to_text()));
-        let plaintext = codec::bytes_of(&Encoded {
+        let plaintext = codec::to_cbor(&SiteCookiePayload {
             sid: session.sid,
             user: &session.user,
             sub: session.sub,
@@ -140,7 +143,7 @@ impl SiteSession {
         on: &Context<'_>,
         binding: SiteBinding<'_>,
         text: &[u8],
-    ) -> Result<SiteSession, Stop<SiteSessionFault>> {
+    ) -> Result<SiteSession, EarlyExit<SiteSessionFault>> {
         let opened = SiteSession::decrypt(on, binding, text)?;
         match on.state.check(&(binding.app, &opened), on.now.wall) {
             Ok(()) => opened.may_use(on, binding.app).map(|()| opened),
@@ -164,7 +167,7 @@ impl SiteSession {
         on: &Context<'_>,
         binding: SiteBinding<'_>,
         text: &[u8],
-    ) -> Result<SiteSession, Stop<SiteSessionFault>> {
+    ) -> Result<SiteSession, EarlyExit<SiteSessionFault>> {
         let (view, invalid) = (on.state, || SiteSessionFault::Invalid);
         let bytes = (text.len() <= MAX_COOKIE_CHARS).then(|| URL_SAFE_NO_PAD.decode(text).ok());
         let bytes = bytes.flatten().ok_or_else(invalid)?;
@@ -173,7 +176,7 @@ impl SiteSession {
         let id = WrappingKeyId(std::array::from_fn(|at| head[1 + at]));
         let Some(key) = view.wrapping.get(id) else {
             return Err(match view.wrapping_keys().any(|(known, _)| known == id) {
-                true => Stop::Missing(view.newer(DataKey::WrappingKey(id)), invalid()),
+                true => EarlyExit::Missing(view.newer(DataKey::WrappingKey(id)), invalid()),
                 false => invalid().into(),
             });
         };
@@ -184,7 +187,7 @@ impl SiteSession {
     }
 
     fn decode(plaintext: &[u8]) -> Option<SiteSession> {
-        let encoded: Encoded<'_> = minicbor::decode(plaintext).ok()?;
+        let encoded: SiteCookiePayload<'_> = minicbor::decode(plaintext).ok()?;
         let cutoffs = |text: Option<&str>| text.map_or(Some(KnownCutoffs::default()), KnownCutoffs::parse);
         let session = Session {
             sid: encoded.sid,
@@ -193,7 +196,7 @@ impl SiteSession {
             authenticated: encoded.authenticated,
             expires: encoded.expires,
             known: cutoffs(encoded.cutoffs)?,
-            amr: encoded.is_mfa.then(|| amr::SEVERAL.to_owned()).into_iter().collect(),
+            amr: encoded.is_mfa.then(|| amr::MFA.to_owned()).into_iter().collect(),
             in_browser: true,
             stays: encoded.stays,
             began: encoded.authenticated,
@@ -209,7 +212,7 @@ impl SiteSession {
 
     /// Checks that the user of an opened session may use the app now. Peers are asked only just after the sign-in,
     /// when the issuing node may have had newer data, so that a script which keeps polling causes no lookups.
-    fn may_use(&self, on: &Context<'_>, app: &str) -> Result<(), Stop<SiteSessionFault>> {
+    fn may_use(&self, on: &Context<'_>, app: &str) -> Result<(), EarlyExit<SiteSessionFault>> {
         let (view, user) = (on.state, self.session.user.as_str());
         let verdict = match self.session.may_use(view, app) {
             _ if view.get::<Sub>(user) != Some(&self.session.sub) => Err(SiteSessionFault::Invalid),
@@ -218,7 +221,7 @@ impl SiteSession {
             Ok(()) | Err(_) => Ok(()),
         };
         verdict.map_err(|fault| match self.is_recent(on) {
-            true => Stop::Missing(view.newer_use(user, app), fault),
+            true => EarlyExit::Missing(view.newer_use(user, app), fault),
             false => fault.into(),
         })
     }

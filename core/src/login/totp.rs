@@ -11,20 +11,20 @@ use crate::uri;
 
 /// An authenticator app displays a new code after this many seconds.
 pub const STEP_S: u64 = 30;
-/// Codes of this many steps before and after the present one are accepted, since phones have clocks of their own.
+/// Codes from this many steps before and after the current one are accepted, to allow for the device's clock drift.
 const LEEWAY_STEPS: u64 = 1;
 
 /// The number whose last digits are the code of a step (RFC 4226, section 5.3).
-pub fn number(secret: &[u8], step: u64) -> u32 {
-    truncated::<Hmac<Sha1>>(secret, step)
+pub fn hotp_value(secret: &[u8], step: u64) -> u32 {
+    truncated_hmac::<Hmac<Sha1>>(secret, step)
 }
 
-fn truncated<M: Mac + KeyInit>(secret: &[u8], step: u64) -> u32 {
+fn truncated_hmac<M: Mac + KeyInit>(secret: &[u8], step: u64) -> u32 {
     let mut mac = <M as KeyInit>::new_from_slice(secret).expect("HMAC takes keys of any length");
     mac.update(&step.to_be_bytes());
     let tag = mac.finalize().into_bytes();
-    let at = usize::from(tag[tag.len() - 1] & 15);
-    u32::from_be_bytes(std::array::from_fn(|place| tag[at + place])) & 0x7fff_ffff
+    let offset = usize::from(tag[tag.len() - 1] & 15);
+    u32::from_be_bytes(std::array::from_fn(|index| tag[offset + index])) & 0x7fff_ffff
 }
 
 /// The code that an app shows at this time.
@@ -34,7 +34,7 @@ pub fn code(secret: &[u8], now: Wall) -> String {
 
 /// The code that an app with this key shows at this time.
 pub fn code_for(key: &TotpKey, now: Wall) -> String {
-    code_of(key, now.seconds() / u64::from(key.period_s))
+    code_at_step(key, now.seconds() / u64::from(key.period_s))
 }
 
 /// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
@@ -54,19 +54,23 @@ fn label_part(name: &str) -> String {
 /// The time step of a code, if the code is accepted now.
 pub(super) fn step_of(key: &TotpKey, code: &str, now: Wall) -> Option<u64> {
     let step = now.seconds() / u64::from(key.period_s);
-    (step.saturating_sub(LEEWAY_STEPS)..=step + LEEWAY_STEPS).find(|step| code_of(key, *step) == code)
+    (step.saturating_sub(LEEWAY_STEPS)..=step + LEEWAY_STEPS).find(|step| code_at_step(key, *step) == code)
 }
 
-/// When no node accepts the code of a step any more, if clocks differ by at most `drift`.
-pub(super) fn is_over(key: &TotpKey, step: u64, drift: std::time::Duration) -> Wall {
+/// The time after which no node accepts a step's code, if clocks differ by at most `drift`.
+pub(super) fn step_expiry(key: &TotpKey, step: u64, drift: std::time::Duration) -> Wall {
     Wall::from_seconds((step + 1 + LEEWAY_STEPS) * u64::from(key.period_s)).after(drift * 2)
 }
 
-fn code_of(key: &TotpKey, step: u64) -> String {
+fn code_at_step(key: &TotpKey, step: u64) -> String {
     let number = match key.algorithm {
-        TotpAlgorithm::Sha1 => number(&key.secret, step),
-        TotpAlgorithm::Sha256 => truncated::<Hmac<Sha256>>(&key.secret, step),
-        TotpAlgorithm::Sha512 => truncated::<Hmac<Sha512>>(&key.secret, step),
+        TotpAlgorithm::Sha1 => hotp_value(&key.secret, step),
+        TotpAlgorithm::Sha256 => truncated_hmac::<Hmac<Sha256>>(&key.secret, step),
+        TotpAlgorithm::Sha512 => truncated_hmac::<Hmac<Sha512>>(&key.secret, step),
     };
     format!("{:0width$}", number % 10_u32.pow(key.digits.into()), width = usize::from(key.digits))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::hotp_value as number;

@@ -1,6 +1,7 @@
-//! People whom an upstream OpenID provider vouches for. An account at the provider belongs to one user here: a new one,
-//! or one who is signed in here and links it to their own. An equal name or e-mail address never links an account to an
-//! existing user.
+//! Signs in users whom an upstream provider or the directory has authenticated.
+//!
+//! Each upstream account belongs to one local user, who is either created for it or links it while signed in. A
+//! matching name or email address never links an account to an existing user.
 
 mod claims;
 mod groups;
@@ -9,13 +10,13 @@ mod profile;
 use serde_json::{Map, Value};
 
 use super::app_password::provider::record_sign_in;
-use super::directory::{DirectoryStatus, standing};
-use super::second::{self, Passed};
+use super::directory::{DirectoryStatus, directory_status};
+use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
-use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::state::name::{form, new_login_name};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
+use crate::state::name::{new_login_name, normalize_name};
 use crate::state::{Activity, Claimant, Credential, DataKey, Namespace, Sub, UpstreamIdentity, View};
 use crate::time::Wall;
 
@@ -24,36 +25,36 @@ const MAX_STEM_BYTES: usize = 100;
 /// The most upstream accounts that one user may link.
 pub const MAX_ACCOUNTS: usize = 20;
 /// The highest numeric suffix that is tried when a login name is taken.
-const MAX_NUMBER: u32 = 99;
+const MAX_NAME_SUFFIX: u32 = 99;
 
-/// Somebody whom another provider vouches for.
+/// An identity asserted by an upstream provider or the directory.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Vouched {
+pub struct ExternalIdentity {
     /// The provider, by its name in the configuration.
     pub upstream: String,
-    /// The person's subject identifier there.
+    /// The user's subject identifier at the provider.
     pub subject: String,
-    /// All claims that the provider sent about the person.
+    /// All claims that the provider returned.
     pub claims: Map<String, Value>,
-    /// When the person authenticated at the provider, if the provider reports it.
+    /// When the user authenticated at the provider, if the provider reports it.
     pub authenticated: Option<Wall>,
 }
 
-/// Signs somebody in whom another provider vouches for. This opens a session, unless the user has to present a second
-/// factor here.
+/// Signs in a user whom an upstream provider has authenticated. This opens a session unless a local second factor is
+/// required.
 #[derive(Debug)]
-pub struct LogInFromUpstream(pub Vouched);
+pub struct LogInFromUpstream(pub ExternalIdentity);
 
 /// Links an account at an upstream provider to a user who is signed in here.
 #[derive(Debug)]
-pub struct TieUpstream {
+pub struct LinkUpstream {
     /// The account.
-    pub who: Vouched,
+    pub who: ExternalIdentity,
     /// The session of the user.
     pub session: Session,
 }
 
-/// Why nobody was signed in by another provider.
+/// The reason why signing in with an upstream account, or linking one, failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UpstreamFault {
     /// No provider has this name.
@@ -65,7 +66,7 @@ pub enum UpstreamFault {
     /// The provider's response belongs to no sign-in that this browser began, or came too late.
     #[error("This sign-in has expired or was started in another browser. Sign in again.")]
     Stale,
-    /// The provider reports that the person did not sign in.
+    /// The provider reported that the sign-in was canceled or denied.
     #[error("Sign-in with the identity provider was canceled or denied.")]
     Declined,
     /// The provider cannot be reached, or refuses this server.
@@ -80,31 +81,31 @@ pub enum UpstreamFault {
     /// The user is disabled.
     #[error("Your account is disabled. Contact an administrator.")]
     Disabled,
-    /// The user belongs to the directory, which does not know them any more.
+    /// The user's directory account was removed or locked.
     #[error("Your account is no longer active in your organization's directory.")]
     Gone,
-    /// The password is right, but has to be changed in the directory first.
+    /// The password is correct, but must be changed in the directory first.
     #[error("Your password has expired or was reset. Change it in your organization's directory first.")]
     MustChange,
-    /// The password is right, but the account in the directory is locked, or has ended.
+    /// The password is correct, but the directory account is locked or has expired.
     #[error("Your account in your organization's directory is locked or has expired.")]
     Ended,
-    /// A fresh sign-in is required, and the provider does not report when the person signed in.
+    /// A recent sign-in is required, but the provider did not report the authentication time.
     #[error(
         "A recent sign-in is required, but the identity provider did not report when you signed in. \
          Use another sign-in method."
     )]
     Unproven,
-    /// Somebody else has this account.
+    /// The account is already linked to another user.
     #[error("That account is already linked to another user.")]
     Taken,
     /// The user has already linked the maximum number of upstream accounts.
     #[error("You can link at most {MAX_ACCOUNTS} accounts. Unlink one first.")]
     TooMany,
-    /// A user has to have signed in lately to add a way to sign in.
+    /// Linking an account requires a recent sign-in.
     #[error("Sign in again, with your second factor if you have one, and then link the account.")]
     TooLate,
-    /// This node opens no sessions now.
+    /// This node is not ready to open sessions.
     #[error("This server is not ready. Try again in a few seconds.")]
     NotReady,
     /// The upstream account is in none of the provider's allowed groups.
@@ -113,7 +114,7 @@ pub enum UpstreamFault {
 }
 
 impl Decision for LogInFromUpstream {
-    type Value = Passed;
+    type Value = FirstFactorResult;
     type Fault = UpstreamFault;
 
     const NAME: &'static str = "login_upstream";
@@ -122,28 +123,29 @@ impl Decision for LogInFromUpstream {
         self.0.subject()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Passed, UpstreamFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, UpstreamFault> {
         match self.0.provider(on.state) {
-            Some(upstream) => let_in(&self.0, upstream, on, amr::UPSTREAM),
+            Some(upstream) => sign_in(&self.0, upstream, on, amr::UPSTREAM),
             None => Err(UpstreamFault::Unknown.into()),
         }
     }
 }
 
-/// Signs in a person whom this provider vouches for. `first` names the first factor. A person who comes for the first time becomes a user.
-pub(super) fn let_in(
-    who: &Vouched,
+/// Signs in an external identity, and creates its user at the first sign-in if the provider is configured to. `first`
+/// is the first factor's `amr` value.
+pub(super) fn sign_in(
+    identity: &ExternalIdentity,
     upstream: &Upstream,
     on: &Context<'_>,
     first: &str,
-) -> Decided<Passed, UpstreamFault> {
+) -> DecisionResult<FirstFactorResult, UpstreamFault> {
     if !on.state.may(Activity::Issue(on.now)) {
         return Err(UpstreamFault::NotReady.into());
     }
-    if !who.is_allowed(upstream) {
+    if !identity.is_allowed(upstream) {
         return Err(UpstreamFault::NotAllowed.into());
     }
-    let id = UpstreamIdentity::id(upstream.account_issuer(), &who.subject);
+    let id = UpstreamIdentity::id(upstream.account_issuer(), &identity.subject);
     if on.state.is_upstream_disabled(&id) {
         return Err(UpstreamFault::Disabled.into());
     }
@@ -154,56 +156,62 @@ pub(super) fn let_in(
         if known.is_some_and(|known| has_password(on.state, &known.user)) {
             return Err(UpstreamFault::Unknown.into());
         }
-        if let Some(fault) = who.stays_out() {
+        if let Some(fault) = identity.directory_denial() {
             return Err(fault.into());
         }
     }
     let (user, sub, mut changes) = match known {
         Some(UpstreamIdentity { user, sub, .. }) => (user.clone(), *sub, Vec::new()),
-        // The person may have signed in for the first time on another node a moment ago.
-        None if !on.known.is_nowhere(&on.state.newer(DataKey::Identity(id.clone()))) => {
-            return Err(Stop::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Stranger));
+        // The user's first sign-in may just have happened on another node. Ask peers before creating a duplicate.
+        None if !on.known.is_not_found(&on.state.newer(DataKey::Identity(id.clone()))) => {
+            return Err(EarlyExit::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Stranger));
         }
         None if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
-        None => match who.become_user(on, upstream, &id) {
+        None => match identity.create_user(on, upstream, &id) {
             Ok(added) => added,
             Err(_) => return Err(UpstreamFault::Untrue("a user cannot be created from its claims").into()),
         },
     };
-    if let Some(removal) = remove_exposed_password(who, upstream, on.state, &user) {
+    if let Some(removal) = remove_exposed_password(identity, upstream, on.state, &user) {
         // The removal revokes all sessions, so it must be written before this sign-in opens one.
-        return Err(Stop::Work(crate::ask::Work::Settle(removal)));
+        return Err(EarlyExit::Work(crate::request::Work::Settle(removal)));
     }
-    let standing = if is_directory(on.state, upstream) { DirectoryStatus::Free } else { standing(on, &user) };
-    changes.extend(match standing {
-        DirectoryStatus::Free => who.updates(on.state, upstream, &user, Some(sub)),
-        DirectoryStatus::Known(groups) => groups,
-        DirectoryStatus::Gone => return Err(UpstreamFault::Gone.into()),
-        DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
-        DirectoryStatus::Silent => return Err(UpstreamFault::NotReady.into()),
+    let status =
+        if is_directory(on.state, upstream) { DirectoryStatus::Unmanaged } else { directory_status(on, &user) };
+    changes.extend(match status {
+        DirectoryStatus::Unmanaged => identity.updates(on.state, upstream, &user, Some(sub)),
+        DirectoryStatus::Active(groups) => groups,
+        DirectoryStatus::Inactive => return Err(UpstreamFault::Gone.into()),
+        DirectoryStatus::NeedsQuery(work) => return Err(EarlyExit::Work(work)),
+        DirectoryStatus::Unavailable => return Err(UpstreamFault::NotReady.into()),
     });
     if let Some(owner) = known.filter(|_| !is_directory(on.state, upstream)) {
         changes.extend(record_sign_in(on, &id, owner));
     }
-    let passed = match second::admit(on, &user, sub, first) {
-        Ok(Passed::In(new)) => second::backdate(on, new, who.authenticated).ok().map(Passed::In),
-        Ok(Passed::Half(_)) if who.authenticated.is_some() && !on.state.must_enrol(&user) => {
-            let halfway = second::Halfway::new(on, &user, sub, first);
-            second::Halfway { authenticated: who.authenticated, ..halfway }.ticket(on).ok().map(Passed::Half)
+    let result = match second_factor::admit(on, &user, sub, first) {
+        Ok(FirstFactorResult::In(new)) => {
+            second_factor::backdate(on, new, identity.authenticated).ok().map(FirstFactorResult::In)
+        }
+        Ok(FirstFactorResult::Half(_)) if identity.authenticated.is_some() && !on.state.must_enrol(&user) => {
+            let pending = second_factor::PendingLogin::new(on, &user, sub, first);
+            let pending = second_factor::PendingLogin { authenticated: identity.authenticated, ..pending };
+            pending.ticket(on).ok().map(FirstFactorResult::Half)
         }
         Ok(half) => Some(half),
         Err(_) => None,
     };
-    match passed {
-        Some(passed) => Ok((passed, changes)),
-        None => Err(UpstreamFault::NotReady.into()),
-    }
+    Ok((result.ok_or(UpstreamFault::NotReady)?, changes))
 }
 
 /// The changes that remove a password which alone would withhold a role that the provider grants.
-fn remove_exposed_password(who: &Vouched, upstream: &Upstream, state: &View, user: &str) -> Option<Vec<Change>> {
+fn remove_exposed_password(
+    identity: &ExternalIdentity,
+    upstream: &Upstream,
+    state: &View,
+    user: &str,
+) -> Option<Vec<Change>> {
     let is_withheld = |group: &String| state.confers_role(group) && state.withholds_role(user, group);
-    super::exposure::remove_password(state, user).filter(|_| who.groups(state, upstream).iter().any(is_withheld))
+    super::exposure::remove_password(state, user).filter(|_| identity.groups(state, upstream).iter().any(is_withheld))
 }
 
 fn is_directory(state: &View, upstream: &Upstream) -> bool {
@@ -215,7 +223,7 @@ fn has_password(state: &View, user: &str) -> bool {
     state.credential(user).is_some_and(|credential| !credential.is_in_directory())
 }
 
-impl Decision for TieUpstream {
+impl Decision for LinkUpstream {
     type Value = ();
     type Fault = UpstreamFault;
 
@@ -225,7 +233,7 @@ impl Decision for TieUpstream {
         format!("{} to {}", self.who.subject(), self.session.user)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), UpstreamFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), UpstreamFault> {
         let Some(upstream) = self.who.provider(on.state) else { return Err(UpstreamFault::Unknown.into()) };
         if !self.who.is_allowed(upstream) {
             return Err(UpstreamFault::NotAllowed.into());
@@ -238,26 +246,27 @@ impl Decision for TieUpstream {
         match on.state.upstream_identity(&id) {
             Some(owner) if owner.user == *user => Ok(((), Vec::new())),
             Some(_) => Err(UpstreamFault::Taken.into()),
-            None if !on.known.is_nowhere(&on.state.newer(DataKey::Identity(id.clone()))) => {
-                Err(Stop::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Taken))
+            None if !on.known.is_not_found(&on.state.newer(DataKey::Identity(id.clone()))) => {
+                Err(EarlyExit::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Taken))
             }
             None if on.state.upstream_identities(user).len() >= MAX_ACCOUNTS => Err(UpstreamFault::TooMany.into()),
-            None => match self.who.belongs_to(on, upstream, &id, user, *sub) {
-                Ok(tied) => Ok(((), tied)),
+            None => match self.who.link_to(on, upstream, &id, user, *sub) {
+                Ok(changes) => Ok(((), changes)),
                 Err(_) => Err(UpstreamFault::Stale.into()),
             },
         }
     }
 }
 
-impl Vouched {
-    /// The claim with the groups that have the same names here as in the directory. It counts only if the directory sends it, and no other provider.
+impl ExternalIdentity {
+    /// The claim that lists directory groups, which keep their names locally. It is ignored unless it comes from the
+    /// directory.
     pub const OWN_GROUPS: &str = "symbolon:groups";
-    /// The claim in which the directory reports why somebody with the right password is not let in.
-    pub const STAYS_OUT: &str = "symbolon:stays_out";
-    /// The person has to change their password first.
+    /// The claim in which the directory reports why a user with a correct password may not sign in.
+    pub const DENIAL_CLAIM: &str = "symbolon:stays_out";
+    /// The denial reason for a user who must change their password first.
     pub const MUST_CHANGE: &str = "must_change";
-    /// The person's account in the directory is disabled, or has expired.
+    /// The denial reason for a directory account that is disabled or has expired.
     pub const HAS_ENDED: &str = "has_ended";
 
     fn provider<'a>(&self, state: &'a View) -> Option<&'a Upstream> {
@@ -276,7 +285,7 @@ impl Vouched {
     }
 
     /// The changes that create a user for this account.
-    fn become_user(
+    fn create_user(
         &self,
         on: &Context<'_>,
         upstream: &Upstream,
@@ -288,16 +297,16 @@ impl Vouched {
         let (user, sub) = (self.login_name(state, upstream, id), Sub::of_upstream(&state.config.cluster, id, before));
         let mut changes = self.create_profile(state, upstream, &user, sub)?;
         changes.push(Change::put(user.as_str(), &sub)?);
-        changes.extend(self.belongs_to(on, upstream, id, &user, sub)?);
+        changes.extend(self.link_to(on, upstream, id, &user, sub)?);
         if is_directory(state, upstream) {
             changes.push(Change::put(user.as_str(), &Credential::in_directory(&self.subject, sub, on.now.wall))?);
         }
         Ok((user, sub, changes))
     }
 
-    /// The changes that link this account to a user. An account in the directory is not listed among the user's
-    /// accounts, since nobody can remove it.
-    fn belongs_to(
+    /// Returns the changes that link this account to a user. A directory account is not listed among the user's
+    /// accounts, because it cannot be unlinked.
+    fn link_to(
         &self,
         on: &Context<'_>,
         upstream: &Upstream,
@@ -305,12 +314,12 @@ impl Vouched {
         user: &str,
         sub: Sub,
     ) -> Result<Vec<Change>, Invalid> {
-        let name = self.text("email").or_else(|| self.text("preferred_username"));
+        let name = self.string_claim("email").or_else(|| self.string_claim("preferred_username"));
         let identity = UpstreamIdentity {
             name: UpstreamIdentity::short_name(name.as_deref().unwrap_or(&self.subject)),
             added: on.now.wall,
             changes: on.state.last_upstream_identity(id).map_or(0, |last| last.changes.saturating_add(1)),
-            ..UpstreamIdentity::of(user, sub, upstream.account_issuer())
+            ..UpstreamIdentity::new(user, sub, upstream.account_issuer())
         };
         let mut changes = vec![Change::put(id, &identity)?];
         if !is_directory(on.state, upstream) {
@@ -319,41 +328,44 @@ impl Vouched {
         Ok(changes)
     }
 
-    /// An available login name: the name at the provider, the e-mail address, or one of these with a number. It is in lower
-    /// case, so that nobody can look like somebody else. A whole address is taken only if it is verified, otherwise the part before the `@`.
+    /// Chooses a free login name from the provider's username or email address, with a numeric suffix if needed. The
+    /// name is lowercased to prevent impersonation. A full address is used only if it is verified; otherwise its
+    /// local part is used.
     fn login_name(&self, state: &View, upstream: &Upstream, account: &str) -> String {
         let former = state.last_upstream_identity(account).map(|last| last.user.as_str());
         let by = if is_directory(state, upstream) { Claimant::Directory } else { Claimant::Provider(former) };
         let is_free = |name: &str| state.claim_name(Namespace::Users, name, by).is_ok();
-        let (there, email) = (self.text("preferred_username"), self.text("email"));
+        let (username, email) = (self.string_claim("preferred_username"), self.string_claim("email"));
         let verified = email.clone().filter(|_| self.has_verified_email(upstream));
-        let is_theirs =
-            |name: &String| !name.contains('@') || verified.as_ref().is_some_and(|email| form(email) == form(name));
-        let before_at = |name: &Option<String>| Some(name.as_ref()?.split('@').next()?.to_owned());
-        let parts = [before_at(&there), before_at(&email)];
-        let mut names = [there.filter(is_theirs), verified.clone()].into_iter().chain(parts).flatten();
-        let good = names.find_map(|typed| Some((new_login_name(&typed).ok()?, typed)));
-        let (wished, typed) = good.unwrap_or_else(|| (self.upstream.clone(), self.upstream.clone()));
+        let is_theirs = |name: &String| {
+            !name.contains('@')
+                || verified.as_ref().is_some_and(|email| normalize_name(email) == normalize_name(name))
+        };
+        let local_part = |name: &Option<String>| Some(name.as_ref()?.split('@').next()?.to_owned());
+        let parts = [local_part(&username), local_part(&email)];
+        let mut names = [username.filter(is_theirs), verified.clone()].into_iter().chain(parts).flatten();
+        let candidate = names.find_map(|typed| Some((new_login_name(&typed).ok()?, typed)));
+        let (preferred, typed) = candidate.unwrap_or_else(|| (self.upstream.clone(), self.upstream.clone()));
         if is_free(&typed) {
-            return wished;
+            return preferred;
         }
-        let stem = wished[..wished.floor_char_boundary(MAX_STEM_BYTES)].trim_end();
-        let numbered = (2..=MAX_NUMBER).map(|number| format!("{stem}-{number}")).find(|name| is_free(name));
+        let stem = preferred[..preferred.floor_char_boundary(MAX_STEM_BYTES)].trim_end();
+        let numbered = (2..=MAX_NAME_SUFFIX).map(|number| format!("{stem}-{number}")).find(|name| is_free(name));
         // The id of the account is unique, so this name is always free.
         numbered.unwrap_or_else(|| UpstreamIdentity::id(&self.upstream, &self.subject))
     }
 
-    /// Why somebody with the right password in the directory is not let in.
-    fn stays_out(&self) -> Option<UpstreamFault> {
-        match self.claims.get(Vouched::STAYS_OUT)?.as_str() {
-            Some(Vouched::MUST_CHANGE) => Some(UpstreamFault::MustChange),
+    /// The reason why the directory denies this user despite a correct password, if any.
+    fn directory_denial(&self) -> Option<UpstreamFault> {
+        match self.claims.get(ExternalIdentity::DENIAL_CLAIM)?.as_str() {
+            Some(ExternalIdentity::MUST_CHANGE) => Some(UpstreamFault::MustChange),
             _ => Some(UpstreamFault::Ended),
         }
     }
 }
 
 /// Prints the account alone: the claims are personal data.
-impl std::fmt::Debug for Vouched {
+impl std::fmt::Debug for ExternalIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.subject())
     }

@@ -1,6 +1,7 @@
-//! Web Authentication, as far as a relying party needs it: what browsers answer is read and verified. Most
-//! authenticators have keys for ES256, some only for Ed25519 or, as Windows Hello does, for RSA. No authenticator has
-//! to prove its make (attestation "none").
+//! The WebAuthn relying party: parses and verifies registration and authentication responses.
+//!
+//! ES256, Ed25519 and RS256 are supported, because some authenticators lack ES256; Windows Hello, for example, uses
+//! RSA. Attestation is not verified (conveyance preference "none").
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,7 +14,7 @@ use subtle::ConstantTimeEq;
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPublicKey, signature_from_der};
 use crate::uri;
 
-/// The WebAuthn relying party: the host of the issuer, whatever address a request came to.
+/// The WebAuthn relying party. It is derived from the issuer URL, not from the address that a request used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelyingParty {
     /// The relying party id: the host's name.
@@ -22,21 +23,22 @@ pub struct RelyingParty {
     pub origin: String,
 }
 
-/// What a browser answers, as `PublicKeyCredential.toJSON()` writes it (Web Authentication Level 3, section 5.1).
+/// A browser's WebAuthn response, as serialized by `PublicKeyCredential.toJSON()` (Web Authentication Level 3,
+/// section 5.1).
 #[derive(Clone, Deserialize)]
-pub struct Answer {
+pub struct PublicKeyCredential {
     /// The credential id.
     #[serde(rename = "rawId", deserialize_with = "bytes")]
     pub id: Vec<u8>,
-    /// What the authenticator says.
-    pub response: Response,
+    /// The authenticator's response.
+    pub response: AuthenticatorResponse,
 }
 
 /// An authenticator's response: to the creation of a credential, or to a sign-in with an existing one.
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[allow(missing_docs, reason = "each field is the member of its name")]
-pub struct Response {
+pub struct AuthenticatorResponse {
     #[serde(rename = "clientDataJSON", deserialize_with = "bytes")]
     pub client_data: Vec<u8>,
     #[serde(default, deserialize_with = "bytes")]
@@ -50,7 +52,7 @@ pub struct Response {
     pub user_handle: Vec<u8>,
 }
 
-/// The client data, which the browser vouches for (section 5.8.1).
+/// The client data collected by the browser (section 5.8.1).
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ClientData {
@@ -61,8 +63,8 @@ struct ClientData {
     cross_origin: bool,
 }
 
-/// A credential that was just made.
-pub(super) struct Made {
+/// The credential from a verified registration response.
+pub(super) struct RegisteredCredential {
     pub key: JwsPublicKey,
     pub is_synced: bool,
     /// Whether the authenticator verified its owner.
@@ -79,12 +81,12 @@ pub(super) struct AuthenticatorData {
 pub(super) type Problem = &'static str;
 
 // Flags of authenticator data (section 6.1).
-const PRESENT: u8 = 0x01;
-const VERIFIED: u8 = 0x04;
+const USER_PRESENT: u8 = 0x01;
+const USER_VERIFIED: u8 = 0x04;
 const BACKUP_ELIGIBLE: u8 = 0x08;
-const ATTESTED: u8 = 0x40;
+const ATTESTED_DATA: u8 = 0x40;
 
-/// Algorithms of keys, by their numbers in COSE (RFC 9053, section 2; RFC 8812, section 2), the best one first.
+/// The supported COSE algorithm identifiers (RFC 9053, section 2; RFC 8812, section 2), in order of preference.
 pub(super) const ALGORITHMS: [i64; 3] = [ES256, EDDSA, RS256];
 const ES256: i64 = -7;
 const EDDSA: i64 = -8;
@@ -94,8 +96,8 @@ const RSA_EXPONENT: [u8; 3] = [1, 0, 1];
 
 /// Authenticator data before the credential: hash of the relying party id, flags, signature count.
 const HEAD_BYTES: usize = 37;
-/// Where the credential id begins: behind the head, the model of the authenticator (AAGUID) and the length of the id.
-const CREDENTIAL_AT: usize = HEAD_BYTES + 16 + 2;
+/// The offset of the credential ID, which follows the header, the AAGUID and the ID's length.
+const CREDENTIAL_OFFSET: usize = HEAD_BYTES + 16 + 2;
 
 impl RelyingParty {
     /// The relying party of an issuer. `None` if its host is an IP address, for which browsers make no passkeys.
@@ -103,40 +105,44 @@ impl RelyingParty {
         uri::domain_and_origin(issuer).map(|(id, origin)| RelyingParty { id, origin })
     }
 
-    /// Reads the answer to [`super::NewPasskey`].
-    pub(super) fn verify_registration(&self, answer: &Answer) -> Result<Made, Problem> {
+    /// Verifies a registration response. The caller checks the challenge.
+    pub(super) fn verify_registration(&self, answer: &PublicKeyCredential) -> Result<RegisteredCredential, Problem> {
         self.check_client(answer, "webauthn.create")?;
-        let broken = "the attestation object is malformed";
-        let data = authenticator_data(&answer.response.attestation_object).ok_or(broken)?;
-        let flags = self.flags(data)?;
-        if flags & ATTESTED == 0 {
+        let malformed = "the attestation object is malformed";
+        let data = authenticator_data(&answer.response.attestation_object).ok_or(malformed)?;
+        let flags = self.verified_flags(data)?;
+        if flags & ATTESTED_DATA == 0 {
             return Err("the attestation object contains no credential");
         }
-        let length = data.get(CREDENTIAL_AT - 2..CREDENTIAL_AT).ok_or(broken)?;
-        let end = CREDENTIAL_AT + usize::from(u16::from_be_bytes([length[0], length[1]]));
-        if data.get(CREDENTIAL_AT..end) != Some(answer.id.as_slice()) {
+        let length = data.get(CREDENTIAL_OFFSET - 2..CREDENTIAL_OFFSET).ok_or(malformed)?;
+        let end = CREDENTIAL_OFFSET + usize::from(u16::from_be_bytes([length[0], length[1]]));
+        if data.get(CREDENTIAL_OFFSET..end) != Some(answer.id.as_slice()) {
             return Err("the credential ID does not match the attestation object");
         }
         let key = data
             .get(end..)
             .and_then(public_key)
             .ok_or("its key must use ES256, EdDSA (Ed25519) or RS256 (2048 to 4096 bits)")?;
-        Ok(Made { key, is_synced: flags & BACKUP_ELIGIBLE != 0, is_verified: flags & VERIFIED != 0 })
+        Ok(RegisteredCredential {
+            key,
+            is_synced: flags & BACKUP_ELIGIBLE != 0,
+            is_verified: flags & USER_VERIFIED != 0,
+        })
     }
 
-    /// Verifies the answer to [`super::AskForPasskey`].
+    /// Verifies an authentication response. The caller checks the challenge.
     ///
-    /// The signature count is not looked at. Passkeys that are copied between devices have none; and a node may receive
-    /// a smaller count after a greater one, so that a clone could not be distinguished from the delay.
+    /// The signature counter is ignored. Synced passkeys have none, and a node may receive counts out of order, so a
+    /// cloned authenticator could not be distinguished from a delay.
     pub(super) fn verify_assertion(
         &self,
         crypto: &Crypto,
-        answer: &Answer,
+        answer: &PublicKeyCredential,
         key: &JwsPublicKey,
     ) -> Result<AuthenticatorData, Problem> {
         self.check_client(answer, "webauthn.get")?;
-        let Response { client_data, authenticator_data, signature, .. } = &answer.response;
-        let flags = self.flags(authenticator_data)?;
+        let AuthenticatorResponse { client_data, authenticator_data, signature, .. } = &answer.response;
+        let flags = self.verified_flags(authenticator_data)?;
         let signed = [&authenticator_data[..], &Sha256::digest(client_data)].concat();
         // Only signatures of ECDSA are wrapped in DER (section 6.5.5).
         let signature = match key.algorithm() {
@@ -146,14 +152,14 @@ impl RelyingParty {
         let key = crypto.jws_verifier(key);
         let is_genuine = key.zip(signature).is_some_and(|(key, signature)| key.verify(&signed, &signature));
         if is_genuine {
-            Ok(AuthenticatorData { is_verified: flags & VERIFIED != 0 })
+            Ok(AuthenticatorData { is_verified: flags & USER_VERIFIED != 0 })
         } else {
             Err("its signature is invalid")
         }
     }
 
     /// Checks the kind and the origin of an answer. The caller checks the challenge.
-    fn check_client(&self, answer: &Answer, kind: &str) -> Result<(), Problem> {
+    fn check_client(&self, answer: &PublicKeyCredential, kind: &str) -> Result<(), Problem> {
         let data = answer.client_data().ok_or("the browser's client data is malformed")?;
         if data.r#type != kind {
             return Err("the response is for a different WebAuthn operation");
@@ -164,16 +170,20 @@ impl RelyingParty {
         }
     }
 
-    fn flags(&self, data: &[u8]) -> Result<u8, Problem> {
+    fn verified_flags(&self, data: &[u8]) -> Result<u8, Problem> {
         let head = data.get(..HEAD_BYTES).ok_or("the authenticator data is truncated")?;
         if !bool::from(head[..32].ct_eq(&Sha256::digest(&self.id)[..])) {
             return Err("it is registered for a different site (relying party ID)");
         }
-        if head[32] & PRESENT != 0 { Ok(head[32]) } else { Err("the authenticator did not confirm user presence") }
+        if head[32] & USER_PRESENT != 0 {
+            Ok(head[32])
+        } else {
+            Err("the authenticator did not confirm user presence")
+        }
     }
 }
 
-impl Answer {
+impl PublicKeyCredential {
     /// The challenge that was answered, as it was sent.
     pub(super) fn challenge(&self) -> Option<String> {
         self.client_data().map(|data| data.challenge)
@@ -195,11 +205,13 @@ fn authenticator_data(object: &[u8]) -> Option<&[u8]> {
     None
 }
 
-/// The key in a COSE key (RFC 9052, section 7). Its type, its curve and its algorithm have to fit together.
+/// Parses a COSE key (RFC 9052, section 7). Its key type, curve and algorithm must be consistent.
 pub(super) fn public_key(cose: &[u8]) -> Option<JwsPublicKey> {
     let mut d = Decoder::new(cose);
     let (mut kind, mut algorithm, mut curve, mut parts) = (0, 0, 0, [&[][..]; 3]);
     for _ in 0..d.map().ok()?? {
+        // Label 1 is `kty` and label 3 is `alg`. The negative labels are `crv`, `x` and `y` for curves, and `n` and
+        // `e` for RSA.
         match (d.i64().ok()?, d.datatype().ok()?) {
             (1, _) => kind = d.i64().ok()?,
             (3, _) => algorithm = d.i64().ok()?,
@@ -210,6 +222,7 @@ pub(super) fn public_key(cose: &[u8]) -> Option<JwsPublicKey> {
             _ => d.skip().ok()?,
         }
     }
+    // Key types: 1 is OKP, 2 is EC2 and 3 is RSA. Curves: 1 is P-256 and 6 is Ed25519.
     match (kind, algorithm, curve, parts) {
         (2, ES256, 1, [_, x, y]) if x.len() == y.len() => {
             JwsPublicKey::from_bytes(JwsAlgorithm::Es256, &[&[4], x, y].concat())
@@ -227,8 +240,12 @@ fn bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error
     URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).map_err(serde::de::Error::custom)
 }
 
-impl std::fmt::Debug for Answer {
+impl std::fmt::Debug for PublicKeyCredential {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Answer")
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{AuthenticatorResponse as Response, PublicKeyCredential as Answer};

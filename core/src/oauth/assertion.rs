@@ -1,5 +1,5 @@
-//! `private_key_jwt` and `client_secret_jwt` (OpenID Connect Core, section 9; RFC 7523): a client proves itself by an assertion that it made with
-//! its key, or with its secret.
+//! Client authentication with `private_key_jwt` and `client_secret_jwt` (OpenID Connect Core, section 9; RFC 7523).
+//! The client presents a JWT signed with its private key or its secret.
 
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -9,18 +9,18 @@ use super::client::secret_matches;
 use super::client_keys::is_signed_by;
 use super::jose::{Jws, STRONG_ALGORITHMS};
 use super::near_miss::{NearMiss, explained};
-use super::once::Once;
-use crate::ask::{Context, Stop};
+use super::replay::ReplayCheck;
+use crate::request::{Context, EarlyExit};
 use crate::state::{Client, ClientAuthMethod, REALM_ENDPOINTS};
 
 /// The value of `client_assertion_type`.
-const TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 /// An assertion is accepted for at most this long after its `iat`, even if its `exp` is later.
 const MAX_AGE_S: u64 = 300;
 /// `iat` and `nbf` of an assertion may be this far in the future, since the clocks of clients may run fast.
-const AHEAD_S: u64 = 30;
-/// Bytes of its `jti`.
-const MAX_NAME_BYTES: usize = 256;
+const CLOCK_SKEW_S: u64 = 30;
+/// The maximum length of an assertion's `jti`.
+const MAX_JTI_BYTES: usize = 256;
 
 /// Endpoints whose URLs are accepted as `aud`, besides the issuer (RFC 7523, section 3; RFC 9126, section 2).
 const ENDPOINTS: [&str; 5] = ["/token", "/par", "/introspect", "/revoke", "/device_authorization"];
@@ -32,15 +32,16 @@ pub(super) struct Assertion<'a>(Jws<'a>);
 impl<'a> Assertion<'a> {
     /// Parses the parameters `client_assertion_type` and `client_assertion`.
     pub fn read(kind: Option<&str>, text: Option<&'a str>) -> Result<Assertion<'a>, OAuthError> {
-        let wrong = |problem: &str| OAuthError::invalid_client(&format!("client_assertion: {problem}"));
-        if kind != Some(TYPE) {
-            return Err(wrong(&format!("client_assertion_type must be {TYPE}")));
+        let invalid = |problem: &str| OAuthError::invalid_client(&format!("client_assertion: {problem}"));
+        if kind != Some(ASSERTION_TYPE) {
+            return Err(invalid(&format!("client_assertion_type must be {ASSERTION_TYPE}")));
         }
-        let jws =
-            text.and_then(Jws::read_any).ok_or_else(|| wrong("expected a JWT signed with ES256, PS256 or EdDSA"))?;
+        let jws = text
+            .and_then(Jws::read_any)
+            .ok_or_else(|| invalid("expected a JWT signed with ES256, PS256 or EdDSA"))?;
         match (jws.text("sub"), jws.text("iss")) {
             (Some(client), Some(issuer)) if client == issuer => Ok(Assertion(jws)),
-            _ => Err(wrong("iss and sub must both be the client ID")),
+            _ => Err(invalid("iss and sub must both be the client ID")),
         }
     }
 
@@ -50,10 +51,15 @@ impl<'a> Assertion<'a> {
     }
 
     /// Whether this client signed the assertion for this server, it is valid now, and its `jti` was not used before.
-    pub fn proves(&self, on: &Context<'_>, client: &Client, once: &Once) -> Result<bool, Stop<OAuthError>> {
+    pub fn authenticates(
+        &self,
+        on: &Context<'_>,
+        client: &Client,
+        replay_check: &ReplayCheck,
+    ) -> Result<bool, EarlyExit<OAuthError>> {
         let Assertion(jws) = self;
-        let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_NAME_BYTES);
-        let (Some(name), Some(ends)) = (name, self.ends(on.now.wall.seconds())) else { return Ok(false) };
+        let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_JTI_BYTES);
+        let (Some(name), Some(expiry)) = (name, self.expires_at(on.now.wall.seconds())) else { return Ok(false) };
         let is_strict = client.fapi2 == Some(true);
         let may_sign = match &client.token_endpoint_auth_signing_alg {
             Some(only) => only == jws.algorithm,
@@ -65,44 +71,46 @@ impl<'a> Assertion<'a> {
         if !may_sign || !is_strong || !is_for_us && near_miss.is_none() {
             return Ok(false);
         }
-        let is_made = match client.auth_method {
-            ClientAuthMethod::SecretJwt => self.is_made_with_secret(on),
+        let is_signed = match client.auth_method {
+            ClientAuthMethod::SecretJwt => self.is_signed_with_secret(on),
             _ => is_signed_by(on, client.into(), jws)?,
         };
         // Only a caller who has the client's key learns why the assertion is refused.
-        if is_made && !is_for_us {
+        if is_signed && !is_for_us {
             let problem = explained!("the client assertion's aud claim does not identify this server", near_miss);
             return Err(OAuthError::invalid_client(problem).into());
         }
-        Ok(is_made && once.is_first(on, self.client(), name, ends)?)
+        // The `jti` is recorded only after the signature is verified, so that forged assertions cannot fill the
+        // replay cache.
+        Ok(is_signed && replay_check.is_first(on, self.client(), name, expiry)?)
     }
 
-    fn is_made_with_secret(&self, on: &Context<'_>) -> bool {
+    fn is_signed_with_secret(&self, on: &Context<'_>) -> bool {
         let known = on.state.client_secret(self.client());
         let shared = on.state.shared_secrets(self.client()).map(|shared| shared.texts.as_slice());
-        let is_good = |secret: &&String| {
+        let is_current = |secret: &&String| {
             bool::from(secret_matches(known, &Sha256::digest(secret.as_bytes()).into(), on.now.wall))
         };
-        shared.unwrap_or_default().iter().filter(is_good).any(|secret| self.0.is_made_with(secret))
+        shared.unwrap_or_default().iter().filter(is_current).any(|secret| self.0.verify_hmac(secret))
     }
 
     /// When the assertion expires, in seconds since 1970; `None` if it is not valid now.
-    fn ends(&self, now_s: u64) -> Option<u64> {
+    fn expires_at(&self, now_s: u64) -> Option<u64> {
         let Assertion(jws) = self;
-        let latest_s = now_s.saturating_add(AHEAD_S);
-        let made = match jws.date("iat") {
-            Some(made) => Some(made.filter(|made| *made <= latest_s)?),
+        let latest_s = now_s.saturating_add(CLOCK_SKEW_S);
+        let iat = match jws.date("iat") {
+            Some(iat) => Some(iat.filter(|iat| *iat <= latest_s)?),
             None => None,
         };
-        if let Some(begins) = jws.date("nbf") {
-            begins.filter(|begins| *begins <= latest_s)?;
+        if let Some(nbf) = jws.date("nbf") {
+            nbf.filter(|nbf| *nbf <= latest_s)?;
         }
-        let says = jws.date("exp")??;
-        let ends = match made {
-            Some(made) => says.min(made.saturating_add(MAX_AGE_S)),
-            None => Some(says).filter(|says| *says <= latest_s.saturating_add(MAX_AGE_S))?,
+        let exp = jws.date("exp")??;
+        let expiry = match iat {
+            Some(iat) => exp.min(iat.saturating_add(MAX_AGE_S)),
+            None => Some(exp).filter(|exp| *exp <= latest_s.saturating_add(MAX_AGE_S))?,
         };
-        (now_s < ends).then_some(ends)
+        (now_s < expiry).then_some(expiry)
     }
 
     /// How `aud` differs from an accepted value. It has to be identical (RFC 7523, section 3).

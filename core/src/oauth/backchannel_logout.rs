@@ -1,17 +1,17 @@
-//! OpenID Connect Back-Channel Logout: apps get a logout token when a session ends in which somebody used them. Any node sends it, and each app gets
-//! it at least once.
+//! OpenID Connect Back-Channel Logout. When a session ends, each app that was used in it receives a logout token. Any
+//! node may send the token, with at-least-once delivery.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::json;
 
 use super::jwt::unsigned;
-use super::rp_logout::session_at;
-use super::{chosen, pairwise, signer_for};
-use crate::ask::{Change, Context, Outcome, Question, UrlSource, Work};
+use super::rp_logout::app_sid;
+use super::{client_alg, pairwise, signer_for};
 use crate::login::Session;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, JwsSigner, SessionClients, Sub, Subject, View, status};
+use crate::request::{Change, Context, Outcome, Question, UrlSource, Work};
+use crate::state::{Client, CutoffSubject, JwsSigner, SessionClients, Sub, View, status};
 use crate::time::Wall;
 
 /// A logout token expires after this time.
@@ -19,7 +19,7 @@ const TTL_S: u64 = 120;
 /// The member of `events` that makes a JWT a logout token.
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
-/// Sends a logout token to each app of a session that is over, one after the other.
+/// Sends a logout token to each app of an ended session, one at a time.
 #[derive(Debug)]
 pub struct NotifyApps {
     /// The session.
@@ -34,22 +34,22 @@ impl Question for NotifyApps {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         let Some(mut clients) =
-            on.state.session_clients(self.sid).filter(|clients| on.state.is_to_be_told(self.sid, clients))
+            on.state.session_clients(self.sid).filter(|clients| on.state.has_pending_logout(self.sid, clients))
         else {
             return Outcome::answer(true);
         };
-        let (mut all_told, mut changed) = (true, false);
-        for (app, is_told) in clients.apps.iter_mut().filter(|(_, is_told)| !**is_told) {
+        let (mut all_notified, mut changed) = (true, false);
+        for (app, is_notified) in clients.apps.iter_mut().filter(|(_, is_notified)| !**is_notified) {
             let client = on.state.get::<Client>(app);
             let address = client.and_then(|client| client.backchannel_logout_uri.clone());
             let address = address.filter(|_| !mutants::on(Mutant::VisitedAppUntold));
-            let heard = match address {
+            let confirmed = match address {
                 // An app without a logout address, or one that was deleted, needs no token. If this node does not know
                 // the app yet, another node notifies the app, or this one does so later.
                 None => client.is_some() || on.state.is_denied(status::CLIENTS, app),
-                Some(address) => match on.known.posted(app) {
-                    Some(heard) => heard,
-                    None => match token(on, self.sid, app, &clients.user, Sub(clients.sub)) {
+                Some(address) => match on.known.logout_confirmed(app) {
+                    Some(confirmed) => confirmed,
+                    None => match logout_token(on, self.sid, app, &clients.user, Sub(clients.sub)) {
                         Some((text, signer)) => {
                             let source = client.map_or(UrlSource::SelfRegistered, UrlSource::of);
                             return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer, source });
@@ -58,27 +58,27 @@ impl Question for NotifyApps {
                     },
                 },
             };
-            *is_told = heard;
-            changed |= heard;
-            all_told &= heard;
+            *is_notified = confirmed;
+            changed |= confirmed;
+            all_notified &= confirmed;
         }
         let expiry = on.state.entries.expiry(&SessionClients::entry(self.sid)).unwrap_or(on.now.wall);
-        let enter = |clients: SessionClients| enter(self.sid, &clients, expiry);
-        Outcome::Done { answer: all_told, changes: changed.then(|| enter(clients)).into_iter().collect() }
+        let store = |clients: SessionClients| store_clients(self.sid, &clients, expiry);
+        Outcome::Done { answer: all_notified, changes: changed.then(|| store(clients)).into_iter().collect() }
     }
 }
 
 /// A logout token (section 2.4) without its signature.
-fn token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Option<(String, JwsSigner)> {
+fn logout_token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Option<(String, JwsSigner)> {
     let client = on.state.get::<Client>(app)?;
-    let signer = signer_for(on.state, chosen(client, &client.id_token_signed_response_alg)).ok()?;
+    let signer = signer_for(on.state, client_alg(client, &client.id_token_signed_response_alg)).ok()?;
     let now = on.now.wall.seconds();
     let former = on.state.former_subjects(user, sub).or_else(|| on.state.former_subjects_of_deleted(sub));
     let claims = json!({
         "iss": on.state.issuer_for(client),
         "aud": app,
         "sub": pairwise::subject_with(on.state, app, client, former, sub).ok()?,
-        "sid": session_at(sid, app),
+        "sid": app_sid(sid, app),
         "iat": now,
         "exp": now + TTL_S,
         "jti": URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>()),
@@ -88,8 +88,8 @@ fn token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Op
     Some((unsigned(&URL_SAFE_NO_PAD.encode(header), &claims), signer))
 }
 
-fn enter(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
-    let owner = Subject::User(&clients.user).entry();
+fn store_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
+    let owner = CutoffSubject::User(&clients.user).entry();
     Change::Enter { entry: SessionClients::entry(sid), value: clients.write(), expiry, owner: Some(owner) }
 }
 
@@ -108,5 +108,5 @@ pub(super) fn remember_client(view: &View, session: &Session, id: &str, client: 
         known: session.known.to_text(),
         apps: [(id.to_owned(), false)].into(),
     };
-    Some(enter(session.sid, &clients, session.expires))
+    Some(store_clients(session.sid, &clients, session.expires))
 }

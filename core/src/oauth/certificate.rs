@@ -18,7 +18,7 @@ use x509_cert::ext::pkix::name::GeneralName;
 use super::OAuthError;
 use super::client_keys::has_key;
 use super::jose::thumbprint;
-use crate::ask::{Context, Stop};
+use crate::request::{Context, EarlyExit};
 use crate::state::{Client, ClientAuthMethod};
 use crate::time::Wall;
 
@@ -42,26 +42,26 @@ pub struct ClientCertificate {
     /// The certificate's subject, as RFC 4514 writes it.
     subject: String,
     names: Vec<GeneralName>,
-    begins: Wall,
-    ends: Wall,
-    is_vouched_for: bool,
+    not_before: Wall,
+    not_after: Wall,
+    is_trusted: bool,
 }
 
 impl ClientCertificate {
-    /// Parses the certificate of a caller. `is_vouched_for`: whether an authority that this server trusts signed it.
-    pub fn read(der: &[u8], is_vouched_for: bool) -> Option<ClientCertificate> {
+    /// Parses a client certificate. `is_trusted` states whether a trusted CA signed it.
+    pub fn read(der: &[u8], is_trusted: bool) -> Option<ClientCertificate> {
         let certificate = Certificate::from_der(der).ok()?;
-        let told = certificate.tbs_certificate();
-        let names = told.get_extension::<SubjectAltName>().ok()?.map(|(_, SubjectAltName(names))| names);
+        let tbs = certificate.tbs_certificate();
+        let names = tbs.get_extension::<SubjectAltName>().ok()?.map(|(_, SubjectAltName(names))| names);
         let seconds = |time: x509_cert::time::Time| Wall::from_seconds(time.to_unix_duration().as_secs());
         Some(ClientCertificate {
             thumbprint: URL_SAFE_NO_PAD.encode(Sha256::digest(der)),
-            key: told.subject_public_key_info().to_der().ok().and_then(|key| thumbprint(&public_key(&key)?)),
-            subject: told.subject().to_string(),
+            key: tbs.subject_public_key_info().to_der().ok().and_then(|key| thumbprint(&public_key(&key)?)),
+            subject: tbs.subject().to_string(),
             names: names.unwrap_or_default(),
-            begins: seconds(told.validity().not_before),
-            ends: seconds(told.validity().not_after),
-            is_vouched_for,
+            not_before: seconds(tbs.validity().not_before),
+            not_after: seconds(tbs.validity().not_after),
+            is_trusted,
         })
     }
 
@@ -71,11 +71,11 @@ impl ClientCertificate {
     }
 
     /// Whether the certificate belongs to this client: by the name in the client's profile, or by a key of its key set (section 2).
-    pub(super) fn proves(&self, on: &Context<'_>, client: &Client) -> Result<bool, Stop<OAuthError>> {
+    pub(super) fn authenticates(&self, on: &Context<'_>, client: &Client) -> Result<bool, EarlyExit<OAuthError>> {
         match client.auth_method {
             ClientAuthMethod::TlsClient => {
-                let is_now = self.begins <= on.now.wall && on.now.wall < self.ends;
-                Ok(self.is_vouched_for && is_now && self.has_name_of(client))
+                let is_current = self.not_before <= on.now.wall && on.now.wall < self.not_after;
+                Ok(self.is_trusted && is_current && self.has_name_of(client))
             }
             ClientAuthMethod::SelfSignedTls => {
                 let own = |key: &Value| self.key.is_some() && thumbprint(key) == self.key;
@@ -93,57 +93,56 @@ impl ClientCertificate {
             ("tls_client_auth_san_uri", GeneralName::UniformResourceIdentifier(name)) => name.as_str() == wanted,
             ("tls_client_auth_san_email", GeneralName::Rfc822Name(name)) => name.as_str() == wanted,
             ("tls_client_auth_san_ip", GeneralName::IpAddress(name)) => {
-                address(name).is_some_and(|address| wanted.parse() == Ok(address))
+                ip_address(name).is_some_and(|address| wanted.parse() == Ok(address))
             }
             _ => false,
         };
         match field {
-            "tls_client_auth_subject_dn" => self.subject == written_anew(wanted),
+            "tls_client_auth_subject_dn" => self.subject == normalize_dn(wanted),
             _ => self.names.iter().any(is_wanted),
         }
     }
 }
 
-/// A distinguished name in the form in which two of them are compared, whatever escapes it was written with, and with or without spaces between
-/// its parts.
-fn written_anew(name: &str) -> String {
-    let mut tight = String::with_capacity(name.len());
+/// Normalizes a distinguished name for comparison, so that escaping and spaces after commas do not matter.
+fn normalize_dn(name: &str) -> String {
+    let mut compact = String::with_capacity(name.len());
     for char in name.trim().chars() {
-        let is_between = char == ' ' && tight.ends_with(',') && !tight.ends_with("\\,");
+        let is_between = char == ' ' && compact.ends_with(',') && !compact.ends_with("\\,");
         if !is_between {
-            tight.push(char);
+            compact.push(char);
         }
     }
-    tight.parse::<x509_cert::name::Name>().map_or(tight, |name| name.to_string())
+    compact.parse::<x509_cert::name::Name>().map_or(compact, |name| name.to_string())
 }
 
-fn address(bytes: &OctetString) -> Option<IpAddr> {
+fn ip_address(bytes: &OctetString) -> Option<IpAddr> {
     let bytes = bytes.as_bytes();
-    let four = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    four.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+    let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }
 
 /// The key of a certificate as JSON (RFC 7517).
 fn public_key(der: &[u8]) -> Option<Value> {
     let key = SubjectPublicKeyInfoRef::from_der(der).ok()?;
     let bytes = key.subject_public_key.as_bytes()?;
-    let text = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
+    let base64url = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     match key.algorithm.oid {
         EC => {
             let curve = key.algorithm.parameters_oid().ok()?;
             let (_, curve) = CURVES.iter().find(|(known, _)| *known == curve)?;
             let point = bytes.strip_prefix(&[4])?;
             let (x, y) = point.split_at(point.len() / 2);
-            Some(json!({ "kty": "EC", "crv": curve, "x": text(x), "y": text(y) }))
+            Some(json!({ "kty": "EC", "crv": curve, "x": base64url(x), "y": base64url(y) }))
         }
         RSA => {
             let mut reader = SliceReader::new(bytes).ok()?;
             let numbers =
                 reader.sequence(|inner| Ok::<_, der::Error>((UintRef::decode(inner)?, UintRef::decode(inner)?)));
             let (modulus, exponent) = numbers.ok()?;
-            Some(json!({ "kty": "RSA", "n": text(modulus.as_bytes()), "e": text(exponent.as_bytes()) }))
+            Some(json!({ "kty": "RSA", "n": base64url(modulus.as_bytes()), "e": base64url(exponent.as_bytes()) }))
         }
-        ED25519 => Some(json!({ "kty": "OKP", "crv": "Ed25519", "x": text(bytes) })),
+        ED25519 => Some(json!({ "kty": "OKP", "crv": "Ed25519", "x": base64url(bytes) })),
         _ => None,
     }
 }

@@ -1,4 +1,5 @@
-//! The claims that an app gets about a person, at userinfo and in tokens: those of the granted scopes, and those that the app asked for by name.
+//! Selects the user claims for userinfo and tokens: those of the granted scopes, and those that the app requested by
+//! name.
 
 use std::collections::BTreeSet;
 
@@ -7,17 +8,17 @@ use serde_json::{Map, Value};
 use super::jwt::CLUSTER_ISSUER;
 use super::keycloak::roles;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, Member, Namespace, Profile, TOKEN_CLAIMS, User, View};
+use crate::state::{Client, CollectionValue, Namespace, Profile, TOKEN_CLAIMS, User, View};
 
-/// The scope that lets an app refresh its tokens after the person has signed out.
+/// The scope that lets an app refresh its tokens after the user has signed out.
 pub(super) const OFFLINE_ACCESS: &str = "offline_access";
-/// The scope `groups`, and its claim of the same name: the groups that a person is in.
+/// The name of both the scope and the claim for a user's groups.
 pub(super) const GROUPS: &str = "groups";
 /// Scopes that apps may ask for without having them in their profile.
 pub(super) const STANDARD_SCOPES: [&str; 6] = ["openid", "profile", "email", "phone", "address", GROUPS];
 
 /// The claims that a scope stands for (OpenID Connect Core, section 5.4), beside `sub`.
-const CLAIMS: [(&str, &[&str]); 5] = [
+const SCOPE_CLAIMS: [(&str, &[&str]); 5] = [
     (
         "profile",
         &[
@@ -49,18 +50,18 @@ const ACCESS_TOKEN_FIELDS: [&str; 9] =
 
 /// `claims_supported` of the metadata document.
 pub(super) fn claims_supported() -> Vec<&'static str> {
-    let of_scopes = CLAIMS.iter().flat_map(|(_, claims)| claims.iter().copied());
+    let of_scopes = SCOPE_CLAIMS.iter().flat_map(|(_, claims)| claims.iter().copied());
     ["sub", "iss", "auth_time", "preferred_username"].into_iter().chain(of_scopes).collect()
 }
 
-/// Whether a client may have a standard scope. A client that registered itself does not get `groups`, since no administrator vouches for it.
-pub(super) fn may_have(client: &Client, scope: &str) -> bool {
-    let is_vouched_for = client.is_self_registered != Some(true) || mutants::on(Mutant::GroupsToldToAll);
-    STANDARD_SCOPES.contains(&scope) && (scope != GROUPS || is_vouched_for)
+/// Whether a client may have a standard scope. A self-registered client is untrusted, and does not get `groups`.
+pub(super) fn allows_standard_scope(client: &Client, scope: &str) -> bool {
+    let is_trusted = client.is_self_registered != Some(true) || mutants::on(Mutant::GroupsToldToAll);
+    STANDARD_SCOPES.contains(&scope) && (scope != GROUPS || is_trusted)
 }
 
 /// Whether the ID tokens of a client carry the claims that userinfo returns. With `fapi2` they never do, nor for a client that registered itself.
-pub(super) fn fills_id_tokens(client: &Client) -> bool {
+pub(super) fn has_id_token_claims(client: &Client) -> bool {
     client.id_token_claims.unwrap_or(client.is_from_keycloak())
         && client.fapi2 != Some(true)
         && client.is_self_registered != Some(true)
@@ -76,13 +77,13 @@ pub(super) fn for_access_token(view: &View, client: &Client, user: &str, scope: 
         true => STANDARD_SCOPES.to_vec(),
         false => scope.unwrap_or_default().split(' ').collect(),
     };
-    let mut claims = ClaimsFor { view, client: Some(client), scopes: &scopes, named: &[] }.of(user);
+    let mut claims = ClaimSelector { view, client: Some(client), scopes: &scopes, named: &[] }.for_user(user);
     claims.retain(|name, _| !ACCESS_TOKEN_FIELDS.contains(&name.as_str()));
     claims
 }
 
-/// The claims for one app.
-pub(super) struct ClaimsFor<'a> {
+/// Selects the claims that one app receives.
+pub(super) struct ClaimSelector<'a> {
     pub view: &'a View,
     /// The app; `None` if this node does not know it. An unknown app gets no groups.
     pub client: Option<&'a Client>,
@@ -92,41 +93,43 @@ pub(super) struct ClaimsFor<'a> {
     pub named: &'a [String],
 }
 
-impl ClaimsFor<'_> {
+impl ClaimSelector<'_> {
     /// The claims of a user, without `sub`.
-    pub fn of(&self, name: &str) -> Map<String, Value> {
+    pub fn for_user(&self, name: &str) -> Map<String, Value> {
         // Most ID tokens carry none.
         let is_asked = !self.scopes.is_empty() || !self.named.is_empty();
         let Some(user) = self.view.user(name).filter(|_| is_asked) else { return Map::new() };
         let mut claims = self.standard(name, &user);
-        if let Some(client) = self.client.filter(|client| self.tells(GROUPS, GROUPS) && may_have(client, GROUPS)) {
+        if let Some(client) =
+            self.client.filter(|client| self.includes(GROUPS, GROUPS) && allows_standard_scope(client, GROUPS))
+        {
             claims.insert(GROUPS.into(), self.groups(client, name).into_iter().collect());
         }
-        self.add_own(name, &mut claims);
+        self.add_custom(name, &mut claims);
         if let Some(client) = self.client.filter(|client| client.is_from_keycloak()) {
             roles::add_for_user(self.view, client, name, &mut claims);
         }
         claims
     }
 
-    fn tells(&self, scope: &str, claim: &str) -> bool {
+    fn includes(&self, scope: &str, claim: &str) -> bool {
         self.scopes.contains(&scope) || self.named.iter().any(|named| named == claim)
     }
 
     fn standard(&self, name: &str, user: &User<'_>) -> Map<String, Value> {
         let profile = serde_json::to_value(user.profile).unwrap_or_default();
         let mut claims = Map::new();
-        for (scope, names) in CLAIMS {
-            for claim in names.iter().filter(|claim| !profile[**claim].is_null() && self.tells(scope, claim)) {
+        for (scope, names) in SCOPE_CLAIMS {
+            for claim in names.iter().filter(|claim| !profile[**claim].is_null() && self.includes(scope, claim)) {
                 claims.insert((*claim).to_owned(), profile[*claim].clone());
             }
         }
         if let Some(written) =
-            self.view.written(Profile::COLLECTION, name).filter(|_| self.tells("profile", "updated_at"))
+            self.view.written(Profile::COLLECTION, name).filter(|_| self.includes("profile", "updated_at"))
         {
             claims.insert("updated_at".into(), written.seconds().into());
         }
-        if self.tells("profile", "preferred_username") {
+        if self.includes("profile", "preferred_username") {
             claims.insert(
                 "preferred_username".into(),
                 self.view.name_for_app(self.client, Namespace::Users, name).into(),
@@ -138,35 +141,38 @@ impl ClaimsFor<'_> {
     /// The names of a user's groups, and the values of the custom claim `groups` that these groups have. The user's own
     /// custom claim `groups` does not count.
     fn groups(&self, client: &Client, user: &str) -> BTreeSet<String> {
-        let own =
-            self.view.own_claims(user).filter(|own| own.group.is_some_and(|group| self.receives(client, group)));
-        let own = own.filter_map(|own| own.values.get(GROUPS)).flatten().cloned();
+        let custom = self
+            .view
+            .own_claims(user)
+            .filter(|custom| custom.group.is_some_and(|group| self.receives(client, group)));
+        let custom = custom.filter_map(|custom| custom.values.get(GROUPS)).flatten().cloned();
         let names = self.view.groups_of(user).filter(|group| self.receives(client, group));
         let names = names.map(|group| self.view.name_for_app(Some(client), Namespace::Groups, group).to_owned());
-        names.chain(own).collect()
+        names.chain(custom).collect()
     }
 
     /// Whether the client's filter matches a group, by its key or by the name under which the client knows it.
     fn receives(&self, client: &Client, group: &str) -> bool {
-        client.hears_of(group) || client.hears_of(self.view.name_for_app(Some(client), Namespace::Groups, group))
+        client.may_see_group(group)
+            || client.may_see_group(self.view.name_for_app(Some(client), Namespace::Groups, group))
     }
 
-    /// Adds custom claims: those of the user, and those of their groups. Lists are merged. Of a claim with a single value the first one counts, so
-    /// the user's own value goes before those of groups.
-    fn add_own(&self, user: &str, claims: &mut Map<String, Value>) {
-        let barred = [&claims_supported()[..], &STANDARD_SCOPES, &TOKEN_CLAIMS].concat();
+    /// Adds the custom claims of the user and their groups. Lists are merged. For a single-valued claim the first
+    /// value wins, so the user's own value takes precedence.
+    fn add_custom(&self, user: &str, claims: &mut Map<String, Value>) {
+        let reserved = [&claims_supported()[..], &STANDARD_SCOPES, &TOKEN_CLAIMS].concat();
         let has_groups = claims.contains_key(GROUPS);
-        for own in self.view.own_claims(user) {
-            for (name, values) in own.values {
-                let is_barred = match name.as_str() {
-                    GROUPS => has_groups || !self.hears_own_groups(own.group),
-                    name => barred.contains(&name),
+        for custom in self.view.own_claims(user) {
+            for (name, values) in custom.values {
+                let is_excluded = match name.as_str() {
+                    GROUPS => has_groups || !self.receives_custom_groups(custom.group),
+                    name => reserved.contains(&name),
                 };
-                if is_barred || !self.tells("profile", name) {
+                if is_excluded || !self.includes("profile", name) {
                     continue;
                 }
                 match claims.get_mut(name) {
-                    None => drop(claims.insert(name.clone(), own.told(name).unwrap_or_default())),
+                    None => drop(claims.insert(name.clone(), custom.json_value(name).unwrap_or_default())),
                     Some(Value::Array(known)) => {
                         let new = values.iter().map(|value| Value::from(value.as_str()));
                         new.for_each(|value| {
@@ -182,7 +188,7 @@ impl ClaimsFor<'_> {
     }
 
     /// Whether a client that did not ask for the names of groups gets the custom claim `groups`: that of this group, or of the user for `None`.
-    fn hears_own_groups(&self, group: Option<&str>) -> bool {
+    fn receives_custom_groups(&self, group: Option<&str>) -> bool {
         let Some(client) = self.client else { return true };
         group.map_or(client.token_groups.is_none(), |group| self.receives(client, group))
     }

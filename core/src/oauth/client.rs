@@ -13,38 +13,38 @@ use zeroize::Zeroizing;
 use super::assertion::Assertion;
 use super::certificate::ClientCertificate;
 use super::client_keys::{CLIENT_KEYS_UNAVAILABLE, is_unavailable};
-use super::dpop::KeyProof;
-use super::once::Once;
-use super::sealed::UnsealCache;
+use super::dpop::DpopProof;
+use super::replay::ReplayCheck;
+use super::sealed::DecryptCache;
 use super::{Form, OAuthError, form};
-use crate::ask::{Context, Stop};
 use crate::config::MAX_ID_BYTES;
 use crate::mutants::{self, Mutant};
+use crate::request::{Context, EarlyExit};
 use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
 
 /// The most bytes of an `Authorization` header that is accepted.
 pub const MAX_AUTHORIZATION_BYTES: usize = 4096;
 
-/// A request as a client presents it.
+/// A client's request to an OAuth endpoint, with the credentials that it presented.
 #[derive(Debug)]
-pub struct Presentation {
+pub struct ClientRequest {
     /// The value of the `Authorization` header.
     pub authorization: Option<AuthorizationHeader>,
     /// The form.
     pub form: Form,
     /// The DPoP proof that the client has a key (RFC 9449).
-    pub(super) proof: Option<KeyProof>,
+    pub(super) proof: Option<DpopProof>,
     /// The certificate of its connection.
     pub(super) certificate: Option<Arc<ClientCertificate>>,
     /// Whether the client assertion is used for the first time.
-    pub(super) assertion: Once,
+    pub(super) assertion: ReplayCheck,
     /// Caches the decrypted code or token from the request's form.
-    pub(super) opened: UnsealCache,
+    pub(super) decrypted: DecryptCache,
     /// A random id of this request. It stays the same when the request is decided several times.
     tag: OnceLock<[u8; REDEMPTION_BYTES]>,
-    /// The login name of the person whose tokens were asked for, once they were found.
-    pub(super) person: OnceLock<String>,
+    /// The login name of the user for whom tokens are requested, once it is known.
+    pub(super) user: OnceLock<String>,
     /// The ID of the MCP server for which tokens were asked for, once it was found.
     pub(super) mcp_server: OnceLock<String>,
 }
@@ -52,46 +52,46 @@ pub struct Presentation {
 /// The value of an `Authorization` header, which is wiped when dropped and never shown.
 pub struct AuthorizationHeader(Zeroizing<String>);
 
-impl Presentation {
+impl ClientRequest {
     /// A request with this header and form.
-    pub fn new(authorization: Option<&str>, form: Form) -> Presentation {
+    pub fn new(authorization: Option<&str>, form: Form) -> ClientRequest {
         let authorization = authorization.map(|text| AuthorizationHeader(Zeroizing::new(text.to_owned())));
-        let (proof, certificate, tag, person) = (None, None, OnceLock::new(), OnceLock::new());
-        let (assertion, opened) = (Once::default(), UnsealCache::default());
-        Presentation {
+        let (proof, certificate, tag, user) = (None, None, OnceLock::new(), OnceLock::new());
+        let (assertion, decrypted) = (ReplayCheck::default(), DecryptCache::default());
+        ClientRequest {
             authorization,
             form,
             proof,
             certificate,
             assertion,
-            opened,
+            decrypted,
             tag,
-            person,
+            user,
             mcp_server: OnceLock::new(),
         }
     }
 
     /// This request with a DPoP proof.
-    pub fn with_proof(self, proof: Option<KeyProof>) -> Presentation {
-        Presentation { proof, ..self }
+    pub fn with_proof(self, proof: Option<DpopProof>) -> ClientRequest {
+        ClientRequest { proof, ..self }
     }
 
     /// This request over a connection with this client certificate.
-    pub fn with_certificate(self, certificate: Option<Arc<ClientCertificate>>) -> Presentation {
-        Presentation { certificate, ..self }
+    pub fn with_certificate(self, certificate: Option<Arc<ClientCertificate>>) -> ClientRequest {
+        ClientRequest { certificate, ..self }
     }
 }
 
-impl Presentation {
+impl ClientRequest {
     /// Eight random bytes that identify this request.
     pub(super) fn tag(&self, on: &Context<'_>) -> [u8; REDEMPTION_BYTES] {
         *self.tag.get_or_init(|| *on.crypto.bytes())
     }
 
-    /// Like [`Presentation::names`], with the short name of an MCP client.
+    /// Like [`ClientRequest::client_id`], with the short name of an MCP client.
     pub(super) fn audit_name(&self) -> String {
         let mcp_client = self.form.get("client_id").filter(|id| crate::state::McpClientKind::of(id).is_some());
-        mcp_client.map_or_else(|| self.names(), super::mcp::audit_name)
+        mcp_client.map_or_else(|| self.client_id(), super::mcp::audit_name)
     }
 
     /// The client ID and both readings of the secret, if the request has a secret. Nothing is verified.
@@ -99,8 +99,8 @@ impl Presentation {
         credentials(self).ok().and_then(|Credentials { id, secret, .. }| Some((id, secret?)))
     }
 
-    /// The client id in the request, for the audit trail. Nothing is verified.
-    pub(super) fn names(&self) -> String {
+    /// The unverified client ID in the request, for the audit log.
+    pub(super) fn client_id(&self) -> String {
         credentials(self).map(|credentials| credentials.id.into_owned()).unwrap_or_default()
     }
 }
@@ -119,7 +119,7 @@ pub(super) struct Caller<'a> {
 
 struct Credentials<'a> {
     id: Cow<'a, str>,
-    /// The secret, if the request has one: form-decoded, and as it came, since many clients do not encode it for the header.
+    /// The secret, if any, both form-decoded and raw, because many clients do not encode it in the header.
     secret: Option<[Zeroizing<String>; 2]>,
     /// The assertion, if the client signed one.
     assertion: Option<Assertion<'a>>,
@@ -131,30 +131,30 @@ pub(super) const NOT_OAUTH: &str = "this app does not use OAuth 2.0 or OpenID Co
 /// Authenticates an OAuth client. Apps of other protocols are refused.
 pub(super) fn authenticate<'a>(
     on: &Context<'a>,
-    presentation: &'a Presentation,
-) -> Result<Caller<'a>, Stop<OAuthError>> {
-    authenticate_as(on, presentation, &[AppProtocol::OpenId])
+    request: &'a ClientRequest,
+) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
+    authenticate_as(on, request, &[AppProtocol::OpenId])
 }
 
 /// Authenticates an app that uses one of these protocols.
 pub(super) fn authenticate_as<'a>(
     on: &Context<'a>,
-    presentation: &'a Presentation,
+    request: &'a ClientRequest,
     protocols: &[AppProtocol],
-) -> Result<Caller<'a>, Stop<OAuthError>> {
-    let caller = verify_credentials(on, presentation)?;
+) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
+    let caller = verify_credentials(on, request)?;
     if protocols.contains(&caller.client.protocol()) {
         return Ok(caller);
     }
     // The ID may have been given to a new app on another node a moment ago.
     let wanted = on.state.newer(DataKey::Client(caller.id.into_owned()));
-    Err(Stop::Missing(wanted, OAuthError::unauthorized_client(NOT_OAUTH)))
+    Err(EarlyExit::Missing(wanted, OAuthError::unauthorized_client(NOT_OAUTH)))
 }
 
 /// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
 /// or its secret changed, on that peer a moment ago.
-fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> Result<Caller<'a>, Stop<OAuthError>> {
-    let Credentials { id, secret, assertion } = credentials(presentation)?;
+fn verify_credentials<'a>(on: &Context<'a>, request: &'a ClientRequest) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
+    let Credentials { id, secret, assertion } = credentials(request)?;
     // Everything is looked up and hashed before anything is decided, so that each refusal costs the same.
     let hash = |form: usize| -> [u8; 32] {
         Sha256::digest(secret.as_ref().map_or(&[][..], |forms| forms[form].as_bytes())).into()
@@ -164,14 +164,15 @@ fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> R
     let imported = on.state.imported_secret(&id);
     let presented = [hash(0), hash(1)].map(|hash| imported.map_or(hash, |imported| imported.resolve(hash)));
     let matches = presented.map(|presented| secret_matches(registered, &presented, on.now.wall));
+    // `Choice` does not short-circuit, so timing does not reveal which form of the secret matched.
     let matches = matches[0] | matches[1];
     let signed = match (client.filter(|client| client.auth_method.is_by_assertion()), &assertion) {
-        (Some(client), Some(assertion)) => assertion.proves(on, client, &presentation.assertion)?,
+        (Some(client), Some(assertion)) => assertion.authenticates(on, client, &request.assertion)?,
         _ => false,
     };
-    let is_by_certificate = match (client, &presentation.certificate) {
+    let is_by_certificate = match (client, &request.certificate) {
         (Some(client), Some(certificate)) if secret.is_none() && assertion.is_none() => {
-            certificate.proves(on, client)?
+            certificate.authenticates(on, client)?
         }
         _ => false,
     };
@@ -184,31 +185,31 @@ fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> R
     };
     let error = || match client.is_some_and(|client| is_unavailable(on, client.into())) {
         true => OAuthError::invalid_client(CLIENT_KEYS_UNAVAILABLE),
-        false => wrong(),
+        false => auth_failed(),
     };
     match client.filter(proven) {
         Some(client) => Ok(Caller { id, client }),
-        None => Err(Stop::Missing(on.state.newer(DataKey::Client(id.into_owned())), error())),
+        None => Err(EarlyExit::Missing(on.state.newer(DataKey::Client(id.into_owned())), error())),
     }
 }
 
 /// Whether this is the hash of a secret that is valid now.
 pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8; 32], now: Wall) -> Choice {
-    let nothing = ([0; 32], Wall(0));
-    let current = registered.map_or(&nothing.0, |secret| &secret.current);
+    let placeholder = ([0; 32], Wall(0));
+    let current = registered.map_or(&placeholder.0, |secret| &secret.current);
     let former = registered.and_then(|secret| secret.former.as_ref());
-    let (former, until) = former.map_or((&nothing.0, nothing.1), |former| (&former.hash, former.until));
+    let (former, until) = former.map_or((&placeholder.0, placeholder.1), |former| (&former.hash, former.until));
     current.ct_eq(presented)
         | (former.ct_eq(presented) & Choice::from(u8::from(now < until || mutants::on(Mutant::OldSecretKept))))
 }
 
-/// One wording for every failure: the text reveals no more than the time that the answer took.
-fn wrong() -> OAuthError {
+/// The error for every authentication failure. Like the response time, its text must not reveal the cause.
+fn auth_failed() -> OAuthError {
     OAuthError::invalid_client("client authentication failed")
 }
 
-fn credentials(presentation: &Presentation) -> Result<Credentials<'_>, OAuthError> {
-    let Presentation { authorization, form, .. } = presentation;
+fn credentials(request: &ClientRequest) -> Result<Credentials<'_>, OAuthError> {
+    let ClientRequest { authorization, form, .. } = request;
     let secret = form.get("client_secret");
     let has_assertion = form.get("client_assertion").or_else(|| form.get("client_assertion_type")).is_some();
     let methods = [authorization.is_some(), secret.is_some(), has_assertion];
@@ -216,15 +217,15 @@ fn credentials(presentation: &Presentation) -> Result<Credentials<'_>, OAuthErro
         return Err(OAuthError::invalid_request("the request uses more than one client authentication method"));
     }
     let credentials = match authorization {
-        _ if has_assertion => asserted(form)?,
-        Some(AuthorizationHeader(header)) => basic(header, form)?,
+        _ if has_assertion => assertion_credentials(form)?,
+        Some(AuthorizationHeader(header)) => basic_credentials(header, form)?,
         None => Credentials {
             id: form.get("client_id").ok_or_else(unauthenticated)?.into(),
             secret: secret.map(|secret| [(); 2].map(|()| Zeroizing::new(secret.to_owned()))),
             assertion: None,
         },
     };
-    if is_client_id(&credentials.id) { Ok(credentials) } else { Err(wrong()) }
+    if is_client_id(&credentials.id) { Ok(credentials) } else { Err(auth_failed()) }
 }
 
 fn unauthenticated() -> OAuthError {
@@ -232,7 +233,7 @@ fn unauthenticated() -> OAuthError {
 }
 
 /// The credentials in a client assertion, whose `sub` names the client.
-fn asserted(form: &Form) -> Result<Credentials<'_>, OAuthError> {
+fn assertion_credentials(form: &Form) -> Result<Credentials<'_>, OAuthError> {
     let assertion = Assertion::read(form.get("client_assertion_type"), form.get("client_assertion"))?;
     let id = assertion.client().to_owned();
     if form.get("client_id").is_some_and(|other| other != id) {
@@ -242,7 +243,7 @@ fn asserted(form: &Form) -> Result<Credentials<'_>, OAuthError> {
 }
 
 /// `client_secret_basic`: both halves are form-encoded before they are joined (RFC 6749, section 2.3.1).
-fn basic<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, OAuthError> {
+fn basic_credentials<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, OAuthError> {
     let malformed =
         || OAuthError::invalid_client("the Authorization header does not contain valid Basic credentials");
     if header.len() > MAX_AUTHORIZATION_BYTES {
@@ -254,19 +255,19 @@ fn basic<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, OAuthError> {
     }
     let joined = Zeroizing::new(STANDARD.decode(encoded.trim_matches(' ')).map_err(|_| malformed())?);
     let colon = joined.iter().position(|byte| *byte == b':').ok_or_else(malformed)?;
-    let id = half(&joined[..colon]).ok_or_else(malformed)?;
-    let as_it_came = std::str::from_utf8(&joined[colon + 1..]).map_err(|_| malformed())?;
-    let as_it_came = Zeroizing::new(as_it_came.to_owned());
-    let secret = half(as_it_came.as_bytes()).unwrap_or_else(|| as_it_came.clone());
+    let id = form_decode(&joined[..colon]).ok_or_else(malformed)?;
+    let raw = std::str::from_utf8(&joined[colon + 1..]).map_err(|_| malformed())?;
+    let raw = Zeroizing::new(raw.to_owned());
+    let secret = form_decode(raw.as_bytes()).unwrap_or_else(|| raw.clone());
     if form.get("client_id").is_some_and(|other| *other != **id) {
         return Err(OAuthError::invalid_request("client_id does not match the Authorization header"));
     }
-    // Libraries of apps without a secret send an empty one.
-    let secret = Some([secret, as_it_came]).filter(|[_, as_it_came]| !as_it_came.is_empty());
+    // Some OAuth libraries send an empty secret for a public client.
+    let secret = Some([secret, raw]).filter(|[_, raw]| !raw.is_empty());
     Ok(Credentials { id: id.to_string().into(), secret, assertion: None })
 }
 
-fn half(encoded: &[u8]) -> Option<Zeroizing<String>> {
+fn form_decode(encoded: &[u8]) -> Option<Zeroizing<String>> {
     let mut decoded = Zeroizing::new(Vec::with_capacity(encoded.len()));
     form::decode(encoded, &mut decoded)?;
     std::str::from_utf8(&decoded).ok().map(|text| Zeroizing::new(text.to_owned()))

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::OAuthError;
 use super::jose::Jws;
-use crate::ask::{Context, Stop, UrlSource, Work};
+use crate::request::{Context, EarlyExit, UrlSource, Work};
 use crate::state::{Client, TrustedIssuer};
 
 /// The keys of a client or of a trusted issuer.
@@ -43,8 +43,8 @@ pub(super) fn is_unavailable(on: &Context<'_>, set: KeySet<'_>) -> bool {
 }
 
 /// Whether a JWS was signed with one of these keys.
-pub(super) fn is_signed_by(on: &Context<'_>, set: KeySet<'_>, jws: &Jws<'_>) -> Result<bool, Stop<OAuthError>> {
-    fits(on, set, |keys| jws.is_signed_by_one_of(on, keys))
+pub(super) fn is_signed_by(on: &Context<'_>, set: KeySet<'_>, jws: &Jws<'_>) -> Result<bool, EarlyExit<OAuthError>> {
+    key_set_matches(on, set, |keys| jws.is_signed_by_one_of(on, keys))
 }
 
 /// Whether one of these keys satisfies `is_wanted`.
@@ -52,22 +52,29 @@ pub(super) fn has_key(
     on: &Context<'_>,
     set: KeySet<'_>,
     is_wanted: impl Fn(&Value) -> bool,
-) -> Result<bool, Stop<OAuthError>> {
-    fits(on, set, |keys| keys.get("keys").and_then(Value::as_array).is_some_and(|keys| keys.iter().any(&is_wanted)))
+) -> Result<bool, EarlyExit<OAuthError>> {
+    key_set_matches(on, set, |keys| {
+        keys.get("keys").and_then(Value::as_array).is_some_and(|keys| keys.iter().any(&is_wanted))
+    })
 }
 
-/// Whether a key set satisfies `fits`. A set at a URL is fetched, and fetched once more if it does not fit, since it may have changed.
-fn fits(on: &Context<'_>, set: KeySet<'_>, fits: impl Fn(&Value) -> bool) -> Result<bool, Stop<OAuthError>> {
-    let fits = |keys: &str| serde_json::from_str::<Value>(keys).is_ok_and(|keys| fits(&keys));
+/// Whether a key set satisfies a predicate. If a cached remote set does not, it is fetched once more, because its
+/// owner may have rotated the keys.
+fn key_set_matches(
+    on: &Context<'_>,
+    set: KeySet<'_>,
+    predicate: impl Fn(&Value) -> bool,
+) -> Result<bool, EarlyExit<OAuthError>> {
+    let predicate = |keys: &str| serde_json::from_str::<Value>(keys).is_ok_and(|keys| predicate(&keys));
     let Some(address) = set.jwks_uri else {
-        return Ok(set.jwks.is_some_and(fits));
+        return Ok(set.jwks.is_some_and(predicate));
     };
     match on.known.fetched(address) {
-        Some((Some(keys), _)) if fits(keys) => Ok(true),
+        Some((Some(keys), _)) if predicate(keys) => Ok(true),
         Some((_, true)) => Ok(false),
         known => {
             let max_age = if known.is_some() { Duration::from_secs(10) } else { Duration::from_secs(600) };
-            Err(Stop::Work(Work::Fetch { address: address.to_owned(), max_age, source: set.source }))
+            Err(EarlyExit::Work(Work::Fetch { address: address.to_owned(), max_age, source: set.source }))
         }
     }
 }

@@ -1,54 +1,57 @@
-//! The device authorization grant (RFC 8628). A device without a browser asks here, and shows a short user code. A person types that code on a page
-//! of this server, and decides whether the device gets tokens. The device polls for them at the token endpoint.
+//! The device authorization grant (RFC 8628). A device without a browser requests a short user code and displays it.
+//! The user enters the code on this server and approves or denies the request, while the device polls the token
+//! endpoint.
 
 use serde::Serialize;
 
-use super::authorize::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted_with_defaults};
+use super::authorize::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped_scopes, granted_with_defaults};
 use super::claims::OFFLINE_ACCESS;
 use super::client::authenticate;
 use super::grants::{
-    SignIn, allowed,
-    device_code::{Allowed, DeviceCode, DeviceParams, GRANT},
+    SignIn, allowed_audiences,
+    device_code::{DeviceApproval, DeviceCode, DeviceParams, GRANT},
     targets,
 };
-use super::sealed::{self, SealedKind};
+use super::sealed::{self, PayloadKind};
 use super::token::signer;
-use super::{OAuthError, Presentation, backchannel_logout};
-use crate::ask::{Change, Context, Decided, Decision, Stop};
+use super::{ClientRequest, OAuthError, backchannel_logout};
 use crate::codec;
 use crate::config::MAX_USER_CODES;
 use crate::login::Session;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DataKey, DeviceRequest, EntryId, EntryKind, MAX_ENTRY_BYTES, Scope, Subject, UserCode};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
+use crate::state::{
+    Client, CutoffSubject, DataKey, DeviceRequest, EntryId, EntryKind, MAX_ENTRY_BYTES, Scope, UserCode,
+};
 use crate::time::Wall;
 
 /// The device code and the user code expire after this time.
 const TTL_S: u64 = 600;
 /// The minimum interval between two polls of a device, in seconds.
 pub const POLL_INTERVAL_S: u64 = 5;
-/// The most bytes of a device's request: half of what an entry may hold, so that there is room for the person's answer.
-const MAX_ASKED_BYTES: usize = MAX_ENTRY_BYTES / 2;
-/// The most attempts to draw a user code that is free. Of 25 billion codes, few are taken.
-const MAX_DRAWS: usize = 8;
+/// The maximum size of a device's request. The other half of the entry is reserved for the user's approval.
+const MAX_REQUEST_BYTES: usize = MAX_ENTRY_BYTES / 2;
+/// The maximum number of attempts to generate an unused user code. Collisions are rare among 25 billion codes.
+const MAX_CODE_ATTEMPTS: usize = 8;
 
 /// `POST /device_authorization`.
 #[derive(Debug)]
 pub struct AuthorizeDevice {
-    /// What the client presents.
-    pub presentation: Presentation,
-    /// The network address of the device, which the person sees before they decide.
+    /// The client's request and credentials.
+    pub presentation: ClientRequest,
+    /// The device's network address, which the approval page shows.
     pub address: String,
 }
 
-/// The device authorization response (RFC 8628, section 3.2). It leaves out `verification_uri_complete`, so that nobody can be tricked into
-/// approving a device with one click.
+/// The device authorization response (RFC 8628, section 3.2). It omits `verification_uri_complete`, so that a
+/// phishing link cannot lead to a one-click approval.
 #[derive(Serialize)]
 pub struct DeviceAuthorization {
     /// The code with which the device polls for its tokens.
     pub device_code: String,
     /// The code that the device shows.
     pub user_code: String,
-    /// The page where a person types the user code.
+    /// The page on which the user enters the user code.
     pub verification_uri: String,
     /// For how many seconds the device code and the user code are valid.
     pub expires_in: u64,
@@ -58,11 +61,11 @@ pub struct DeviceAuthorization {
 
 /// Finds the device that shows a code.
 pub struct FindDevice {
-    /// The user code as somebody typed it.
+    /// The user code as it was typed.
     pub typed: String,
 }
 
-/// A device that waits for a person to approve or refuse its request.
+/// A device request that awaits the user's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitingDevice {
     /// The client's id.
@@ -75,21 +78,21 @@ pub struct WaitingDevice {
     pub scopes: Vec<(String, String)>,
     /// The audience of the device's tokens; empty if neither the request nor the client's profile names one.
     pub resources: Vec<String>,
-    /// When it asked.
+    /// When the device sent its request.
     pub asked: Wall,
-    /// From which network address.
+    /// The device's network address.
     pub address: String,
 }
 
-/// Allows or refuses what a device asked for.
+/// Approves or denies a device's request.
 pub struct AnswerDevice {
-    /// The user code as somebody typed it.
+    /// The user code as it was typed.
     pub typed: String,
     /// The client that the approval page showed.
     pub client: String,
-    /// The session of the person who answers.
+    /// The session of the user who decides.
     pub session: Session,
-    /// Whether the device may have what it asked for.
+    /// Whether the user approves the request.
     pub allows: bool,
 }
 
@@ -102,20 +105,20 @@ pub enum DeviceFault {
     /// The device's request was allowed or refused before.
     #[error("this device request has already been approved or denied")]
     Answered,
-    /// The person may not use the app.
+    /// The user may not use the app.
     #[error("you do not have access to this app")]
     Barred,
-    /// The request and the person's sign-in do not fit into one entry together.
+    /// The request and the user's sign-in together exceed the size limit of an entry.
     #[error("the app requested too many scopes or resources")]
     TooLong,
 }
 
-/// A device authorization request that nobody has answered.
+/// A device authorization request that has not been approved or denied.
 struct PendingRequest<'a> {
     entry: EntryId,
     expiry: Wall,
     request: &'a [u8],
-    asked: DeviceParams,
+    params: DeviceParams,
     client: &'a Client,
 }
 
@@ -126,10 +129,10 @@ impl Decision for AuthorizeDevice {
     const NAME: &'static str = "authorize_device";
 
     fn subject(&self) -> String {
-        self.presentation.names()
+        self.presentation.client_id()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<DeviceAuthorization, OAuthError> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<DeviceAuthorization, OAuthError> {
         let signer = signer(on.state, on.now)?;
         let caller = authenticate(on, &self.presentation)?;
         if !caller.client.grants.contains(GRANT.name) {
@@ -152,28 +155,31 @@ impl Decision for AuthorizeDevice {
         if scope.len() > MAX_SCOPE_BYTES {
             return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total").into());
         }
-        let dropped_scope = dropped(form.get("scope"), &scope);
+        let dropped_scope = dropped_scopes(form.get("scope"), &scope);
         let device = *on.crypto.bytes();
-        let asked = DeviceParams {
+        let params = DeviceParams {
             device,
             client: caller.id.to_string(),
             scope,
-            resources: targets(allowed(on.state, caller.client), form)?.into_iter().map(str::to_owned).collect(),
-            at: on.now.wall,
+            resources: targets(allowed_audiences(on.state, caller.client), form)?
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+            requested_at: on.now.wall,
             address: self.address.clone(),
         };
-        let asked = codec::bytes_of(&asked);
-        let value = DeviceRequest::Pending(&asked).write().filter(|_| asked.len() <= MAX_ASKED_BYTES);
+        let params = codec::to_cbor(&params);
+        let value = DeviceRequest::Pending(&params).write().filter(|_| params.len() <= MAX_REQUEST_BYTES);
         let value = value.ok_or_else(|| OAuthError::invalid_target("the list of requested resources is too long"))?;
         let unavailable =
             || OAuthError::temporarily_unavailable("this node cannot issue a device code right now: try again later");
-        let drawn = std::iter::repeat_with(|| UserCode::random(*on.crypto.bytes())).take(MAX_DRAWS);
-        let user_code = drawn.into_iter().find(|code| !on.state.entries.contains(&code.entry()));
+        let candidates = std::iter::repeat_with(|| UserCode::random(*on.crypto.bytes())).take(MAX_CODE_ATTEMPTS);
+        let user_code = candidates.into_iter().find(|code| !on.state.entries.contains(&code.entry()));
         let user_code = user_code.ok_or_else(unavailable)?;
         let (entry, expires) = (user_code.entry(), Wall(on.now.wall.0.saturating_add(TTL_S * 1000)));
         let code = DeviceCode { device, client: caller.id.to_string(), user_code: entry.id, expires, dropped_scope };
         let answer = DeviceAuthorization {
-            device_code: sealed::seal(on, SealedKind::Device, signer, &code).ok_or_else(unavailable)?,
+            device_code: sealed::seal(on, PayloadKind::Device, signer, &code).ok_or_else(unavailable)?,
             user_code: user_code.to_string(),
             verification_uri: format!("{}/ui/device", on.state.config.issuer.trim_end_matches('/')),
             expires_in: TTL_S,
@@ -186,11 +192,11 @@ impl Decision for AuthorizeDevice {
 impl<'a> PendingRequest<'a> {
     /// The device authorization request for a user code. A node that lacks the request asks its peers: the device may
     /// have sent it to one of them a moment ago.
-    fn find(on: &Context<'a>, typed: &str) -> Result<PendingRequest<'a>, Stop<DeviceFault>> {
+    fn find(on: &Context<'a>, typed: &str) -> Result<PendingRequest<'a>, EarlyExit<DeviceFault>> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
         let entry = UserCode::parse(typed).ok_or(unknown)?.entry();
         let (Some(found), Some(expiry)) = (view.device_request(&entry), view.entries.expiry(&entry)) else {
-            return Err(Stop::Missing(view.newer(DataKey::Entry(entry)), unknown).of_guess());
+            return Err(EarlyExit::Missing(view.newer(DataKey::Entry(entry)), unknown).into_failed_guess());
         };
         let request = match found {
             _ if view.has_expired(expiry, on.now.wall) => return Err(unknown.into()),
@@ -199,11 +205,11 @@ impl<'a> PendingRequest<'a> {
                 return Err(DeviceFault::Answered.into());
             }
         };
-        let asked: DeviceParams = codec::value_of(request).map_err(|_| unknown)?;
-        let Some(client) = view.get::<Client>(&asked.client) else {
-            return Err(Stop::Missing(view.newer(DataKey::Client(asked.client)), unknown));
+        let params: DeviceParams = codec::from_cbor(request).map_err(|_| unknown)?;
+        let Some(client) = view.get::<Client>(&params.client) else {
+            return Err(EarlyExit::Missing(view.newer(DataKey::Client(params.client)), unknown));
         };
-        Ok(PendingRequest { entry, expiry, request, asked, client })
+        Ok(PendingRequest { entry, expiry, request, params, client })
     }
 }
 
@@ -213,22 +219,22 @@ impl Decision for FindDevice {
 
     const NAME: &'static str = "find_device";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<WaitingDevice, DeviceFault> {
-        let PendingRequest { asked, client, .. } = PendingRequest::find(on, &self.typed)?;
-        let resources = if asked.resources.is_empty() { client.audience.clone() } else { asked.resources };
-        let described = |name: &str| {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<WaitingDevice, DeviceFault> {
+        let PendingRequest { params, client, .. } = PendingRequest::find(on, &self.typed)?;
+        let resources = if params.resources.is_empty() { client.audience.clone() } else { params.resources };
+        let describe = |name: &str| {
             let scope = on.state.get::<Scope>(name);
             (name.to_owned(), scope.map(|scope| scope.description.clone()).unwrap_or_default())
         };
         Ok((
             WaitingDevice {
                 app: client.name.clone(),
-                client: asked.client,
+                client: params.client,
                 user_code: UserCode::parse(&self.typed).map(|code| code.to_string()).unwrap_or_default(),
-                scopes: asked.scope.split(' ').filter(|name| !name.is_empty()).map(described).collect(),
+                scopes: params.scope.split(' ').filter(|name| !name.is_empty()).map(describe).collect(),
                 resources,
-                asked: asked.at,
-                address: asked.address,
+                asked: params.requested_at,
+                address: params.address,
             },
             Vec::new(),
         ))
@@ -245,26 +251,26 @@ impl Decision for AnswerDevice {
         self.client.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<(), DeviceFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), DeviceFault> {
         let pending = PendingRequest::find(on, &self.typed)?;
-        if pending.asked.client != self.client {
+        if pending.params.client != self.client {
             return Err(DeviceFault::Unknown.into());
         }
         if self.allows && self.session.may_use(on.state, &self.client).is_err() {
             let wanted = on.state.newer_use(&self.session.user, &self.client);
-            return Err(Stop::Missing(wanted, DeviceFault::Barred));
+            return Err(EarlyExit::Missing(wanted, DeviceFault::Barred));
         }
-        let stays_connected = pending.asked.scope.split(' ').any(|name| name == OFFLINE_ACCESS);
-        let ends = if stays_connected { on.now.wall.after(on.state.offline_ttl()) } else { self.session.expires };
-        let sign_in = SignIn { ends, ..SignIn::new(on, &self.session, &self.client, String::new()) };
-        let allowed = Allowed { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
-        let allowed = codec::bytes_of(&allowed);
+        let is_offline = pending.params.scope.split(' ').any(|name| name == OFFLINE_ACCESS);
+        let expires = if is_offline { on.now.wall.after(on.state.offline_ttl()) } else { self.session.expires };
+        let sign_in = SignIn { expires, ..SignIn::new(on, &self.session, &self.client, String::new()) };
+        let allowed = DeviceApproval { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
+        let allowed = codec::to_cbor(&allowed);
         let answer = match self.allows || mutants::on(Mutant::RefusedDeviceServed) {
             true => DeviceRequest::Allowed(pending.request, &allowed),
             false => DeviceRequest::Denied,
         };
         let Some(value) = answer.write() else { return Err(DeviceFault::TooLong.into()) };
-        let owner = Some(Subject::User(&self.session.user).entry());
+        let owner = Some(CutoffSubject::User(&self.session.user).entry());
         let enter = Change::Enter { entry: pending.entry, value, expiry: pending.expiry, owner };
         let visit = backchannel_logout::remember_client(on.state, &self.session, &self.client, pending.client);
         let visit = visit.into_iter().filter(|_| self.allows);

@@ -9,7 +9,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::state::{ClientAuthMethod, View};
 
 /// Endpoints that clients call themselves, and so can present a certificate to (RFC 8705, section 5).
-const ALIASED: [&str; 6] = [
+const MTLS_ENDPOINTS: [&str; 6] = [
     "token_endpoint",
     "revocation_endpoint",
     "introspection_endpoint",
@@ -37,7 +37,7 @@ pub fn discovery(config: &Config) -> Value {
     let algorithms = JwsAlgorithm::ALL.into_iter().filter(|algorithm| config.tokens.signs_with(*algorithm));
     let algorithms: Vec<&str> = algorithms.map(JwsAlgorithm::name).collect();
     let registration = (config.registration != Registration::Off).then(|| format!("{base}/register"));
-    let by_assertion = [&jose::ALGORITHMS[..], &[jose::BY_SECRET]].concat();
+    let by_assertion = [&jose::ALGORITHMS[..], &[jose::HS256]].concat();
     let mut metadata = json!({
         "issuer": config.issuer,
         "authorization_endpoint": format!("{base}/authorize"),
@@ -60,7 +60,7 @@ pub fn discovery(config: &Config) -> Value {
         "pushed_authorization_request_endpoint": format!("{base}/par"),
         "claims_parameter_supported": true,
         "prompt_values_supported": ["none", "login", "consent", "select_account"],
-        "acr_values_supported": grants::CLASSES,
+        "acr_values_supported": grants::ACR_VALUES,
         "code_challenge_methods_supported": ["S256"],
         "scopes_supported": STANDARD_SCOPES.iter().chain([&OFFLINE_ACCESS]).collect::<Vec<_>>(),
         "claims_supported": claims_supported(),
@@ -80,7 +80,7 @@ pub fn discovery(config: &Config) -> Value {
         metadata["registration_endpoint"] = registration.into();
     }
     if let Some(origin) = &config.certificates_at {
-        let aliases = ALIASED.map(|name| {
+        let aliases = MTLS_ENDPOINTS.map(|name| {
             let path = metadata[name].as_str().and_then(|address| address.strip_prefix(base)).unwrap_or_default();
             (name.to_owned(), Value::from(format!("{}{path}", origin.trim_end_matches('/'))))
         });

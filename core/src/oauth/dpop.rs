@@ -1,5 +1,5 @@
-//! Proofs of possession (RFC 9449): a client signs each request with a key, and its tokens are useless to anybody who
-//! lacks that key.
+//! DPoP (RFC 9449): a client signs each request with a key to which its tokens are bound, so a stolen token cannot be
+//! used without that key.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -9,10 +9,10 @@ use sha2::{Digest, Sha256};
 use super::OAuthError;
 use super::jose::{Jws, STRONG_ALGORITHMS, thumbprint};
 use super::near_miss::{NearMiss, explained};
-use super::once::Once;
-use super::sealed::{self, SealedKind};
-use crate::ask::{Context, Known};
+use super::replay::ReplayCheck;
+use super::sealed::{self, PayloadKind};
 use crate::crypto::Crypto;
+use crate::request::{Context, WorkResults};
 use crate::state::{REALM_ENDPOINTS, View};
 use crate::time::Now;
 use crate::uri::dpop_target;
@@ -20,15 +20,15 @@ use crate::uri::dpop_target;
 /// A DPoP proof is accepted for this long after its nonce was made.
 const NONCE_AGE_S: u64 = 300;
 /// Without a nonce, a DPoP proof is valid for this long before and after its `iat`.
-const AGE_S: u64 = 60;
-/// Bytes of its `jti`.
-const MAX_NAME_BYTES: usize = 256;
+const IAT_WINDOW_S: u64 = 60;
+/// The maximum length of a proof's `jti`.
+const MAX_JTI_BYTES: usize = 256;
 
 /// A DPoP proof from a request, not verified yet.
 #[derive(Debug)]
-pub struct KeyProof {
+pub struct DpopProof {
     text: String,
-    once: Once,
+    replay_check: ReplayCheck,
 }
 
 /// The HTTP request that a DPoP proof has to name.
@@ -42,102 +42,104 @@ pub(super) struct ProofTarget<'a> {
 
 /// Why a DPoP proof is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BadProof {
-    /// What is wrong with it.
+pub enum DpopError {
+    /// The proof is invalid for the given reason.
     Invalid(&'static str),
     /// The proof's nonce is stale. The response carries a fresh one.
     StaleNonce,
-    /// This node remembers too many proofs to accept another one.
+    /// This node's replay cache is full.
     Full,
 }
 
-impl KeyProof {
+impl DpopProof {
     /// The value of a `DPoP` header.
-    pub fn new(text: impl Into<String>) -> KeyProof {
-        KeyProof { text: text.into(), once: Once::default() }
+    pub fn new(text: impl Into<String>) -> DpopProof {
+        DpopProof { text: text.into(), replay_check: ReplayCheck::default() }
     }
 
     /// Verifies the proof for this request, and returns the thumbprint of its key.
-    pub(super) fn key(&self, on: &Context<'_>, shown: &ProofTarget<'_>) -> Result<String, BadProof> {
-        let wrong = BadProof::Invalid;
+    pub(super) fn verify(&self, on: &Context<'_>, target: &ProofTarget<'_>) -> Result<String, DpopError> {
+        let invalid = DpopError::Invalid;
         let jws = Jws::read(&self.text).filter(|jws| STRONG_ALGORITHMS.contains(&jws.algorithm));
-        let jws = jws.ok_or(wrong("expected a JWT signed with ES256, PS256 or EdDSA"))?;
+        let jws = jws.ok_or(invalid("expected a JWT signed with ES256, PS256 or EdDSA"))?;
         if jws.header.get("typ").and_then(Value::as_str) != Some("dpop+jwt") {
-            return Err(wrong("the typ header must be dpop+jwt"));
+            return Err(invalid("the typ header must be dpop+jwt"));
         }
-        let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_NAME_BYTES);
-        let name = name.ok_or(wrong("jti is missing"))?;
-        let named = jws.text("htu").and_then(dpop_target);
+        let jti = jws.text("jti").filter(|jti| !jti.is_empty() && jti.len() <= MAX_JTI_BYTES);
+        let jti = jti.ok_or(invalid("jti is missing"))?;
+        let htu = jws.text("htu").and_then(dpop_target);
         let origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
         let own =
-            origins.filter_map(|origin| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), shown.path)));
+            origins.filter_map(|origin| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), target.path)));
         let is_alias = |issuer: String| {
-            let mut aliases = REALM_ENDPOINTS.iter().filter(|endpoint| endpoint.native == shown.path);
-            named.is_some() && aliases.any(|endpoint| dpop_target(&endpoint.url(&issuer)) == named)
+            let mut aliases = REALM_ENDPOINTS.iter().filter(|endpoint| endpoint.native == target.path);
+            htu.is_some() && aliases.any(|endpoint| dpop_target(&endpoint.url(&issuer)) == htu)
         };
-        let is_here = own.clone().any(|own| Some(&own) == named.as_ref()) || on.state.realm_issuers().any(is_alias);
-        if jws.text("htm") != Some(shown.method) || !is_here {
-            let near_miss = named.filter(|_| !is_here).and_then(|named| NearMiss::among(own, &named));
-            return Err(wrong(explained!("htm and htu must match the request's method and URL", near_miss)));
+        let is_own_url = own.clone().any(|own| Some(&own) == htu.as_ref()) || on.state.realm_issuers().any(is_alias);
+        if jws.text("htm") != Some(target.method) || !is_own_url {
+            let near_miss = htu.filter(|_| !is_own_url).and_then(|htu| NearMiss::among(own, &htu));
+            return Err(invalid(explained!("htm and htu must match the request's method and URL", near_miss)));
         }
         let hash = |token: &str| URL_SAFE_NO_PAD.encode(Sha256::digest(token));
-        if shown.token.is_some_and(|token| jws.text("ath") != Some(&hash(token))) {
-            return Err(wrong("ath does not match the hash of the access token"));
+        if target.token.is_some_and(|token| jws.text("ath") != Some(&hash(token))) {
+            return Err(invalid("ath does not match the hash of the access token"));
         }
-        let ends = ends(on, &jws)?;
+        let expiry = proof_expiry(on, &jws)?;
         let key = jws.header.get("jwk").filter(|key| jws.is_signed_with(on, key));
         let key = key
             .and_then(thumbprint)
-            .ok_or(wrong("the signature cannot be verified with the key in the jwk header"))?;
-        match self.once.is_first(on, &key, name, ends) {
+            .ok_or(invalid("the signature cannot be verified with the key in the jwk header"))?;
+        match self.replay_check.is_first(on, &key, jti, expiry) {
             Ok(true) => Ok(key),
-            Ok(false) => Err(wrong("it has already been used")),
-            Err(_) => Err(BadProof::Full),
+            Ok(false) => Err(invalid("it has already been used")),
+            Err(_) => Err(DpopError::Full),
         }
     }
 }
 
-/// When a proof expires, if it is valid now. The time in its nonce counts, which a node of this cluster set; without a nonce, the `iat` of the
-/// client.
-fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
+/// Returns the expiry time of a proof that is valid now. It is based on the nonce's timestamp, which this cluster
+/// set, or on the client's `iat` if there is no nonce.
+fn proof_expiry(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, DpopError> {
     let now_s = on.now.wall.seconds();
-    let made = jws.date("iat").flatten().ok_or(BadProof::Invalid("iat is missing"))?;
-    let is_over = jws.date("exp").is_some_and(|ends| ends.is_none_or(|ends| ends <= now_s));
-    let is_early = jws.date("nbf").is_some_and(|begins| begins.is_none_or(|begins| begins > now_s + AGE_S));
-    if is_over || is_early {
-        return Err(BadProof::Invalid("it has expired or is not yet valid (check exp and nbf)"));
+    let iat = jws.date("iat").flatten().ok_or(DpopError::Invalid("iat is missing"))?;
+    let is_expired = jws.date("exp").is_some_and(|expiry| expiry.is_none_or(|expiry| expiry <= now_s));
+    let is_early = jws.date("nbf").is_some_and(|nbf| nbf.is_none_or(|nbf| nbf > now_s + IAT_WINDOW_S));
+    if is_expired || is_early {
+        return Err(DpopError::Invalid("it has expired or is not yet valid (check exp and nbf)"));
     }
     let Some(nonce) = jws.claims.get("nonce") else {
-        let is_now = made.abs_diff(now_s) <= AGE_S;
-        return if is_now {
-            Ok(made + AGE_S)
+        let is_recent = iat.abs_diff(now_s) <= IAT_WINDOW_S;
+        return if is_recent {
+            Ok(iat + IAT_WINDOW_S)
         } else {
-            Err(BadProof::Invalid("iat must be within 60 seconds of the server's time"))
+            Err(DpopError::Invalid("iat must be within 60 seconds of the server's time"))
         };
     };
     let drift_s = on.state.config.gossip.max_clock_drift.as_secs();
-    let opened = nonce.as_str().and_then(|nonce| sealed::decrypt(on, SealedKind::Nonce, nonce).ok());
-    let dated = opened.and_then(|bytes| Some(u64::from_be_bytes(bytes.as_slice().try_into().ok()?)));
-    match dated.filter(|dated| *dated <= now_s + drift_s && now_s <= dated + NONCE_AGE_S) {
-        Some(dated) => Ok(dated + NONCE_AGE_S),
-        None => Err(BadProof::StaleNonce),
+    let plaintext = nonce.as_str().and_then(|nonce| sealed::decrypt(on, PayloadKind::Nonce, nonce).ok());
+    let issued = plaintext.and_then(|bytes| Some(u64::from_be_bytes(bytes.as_slice().try_into().ok()?)));
+    match issued.filter(|issued| *issued <= now_s + drift_s && now_s <= issued + NONCE_AGE_S) {
+        Some(issued) => Ok(issued + NONCE_AGE_S),
+        None => Err(DpopError::StaleNonce),
     }
 }
 
 /// A nonce for the next DPoP proofs of a client, valid on every node. `None` while there is no key to seal it with.
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
-    let on = Context { state, known: &Known::default(), now, crypto };
-    sealed::encrypt(&on, SealedKind::Nonce, &now.wall.seconds().to_be_bytes())
+    let on = Context { state, known: &WorkResults::default(), now, crypto };
+    sealed::encrypt(&on, PayloadKind::Nonce, &now.wall.seconds().to_be_bytes())
 }
 
-impl From<BadProof> for OAuthError {
-    fn from(bad: BadProof) -> OAuthError {
-        match bad {
-            BadProof::Invalid(why) => OAuthError::of("invalid_dpop_proof", &format!("invalid DPoP proof: {why}")),
-            BadProof::StaleNonce => {
-                OAuthError::of("use_dpop_nonce", "retry with the nonce from the DPoP-Nonce header")
+impl From<DpopError> for OAuthError {
+    fn from(error: DpopError) -> OAuthError {
+        match error {
+            DpopError::Invalid(why) => {
+                OAuthError::with_code("invalid_dpop_proof", &format!("invalid DPoP proof: {why}"))
             }
-            BadProof::Full => {
+            DpopError::StaleNonce => {
+                OAuthError::with_code("use_dpop_nonce", "retry with the nonce from the DPoP-Nonce header")
+            }
+            DpopError::Full => {
                 OAuthError::temporarily_unavailable("this node's replay cache is full: try again later")
             }
         }

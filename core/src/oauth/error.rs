@@ -41,8 +41,8 @@ impl OAuthError {
         OAuthError { error, description, status, challenge: false, retry_after_s: None }
     }
 
-    /// An error of the authorization endpoint (RFC 6749, section 4.1.2.1), sent to the app itself.
-    pub(crate) fn of(error: &'static str, description: &str) -> OAuthError {
+    /// Creates an error with the given code and status 400.
+    pub(crate) fn with_code(error: &'static str, description: &str) -> OAuthError {
         OAuthError::new(error, 400, description)
     }
 
@@ -61,7 +61,7 @@ impl OAuthError {
         OAuthError::new("invalid_grant", 400, description)
     }
 
-    /// The person has not answered yet, and the device has to poll again (RFC 8628, section 3.5).
+    /// The user has not decided yet, so the device must poll again (RFC 8628, section 3.5).
     pub fn authorization_pending() -> OAuthError {
         OAuthError::new(PENDING, 400, "the user has not yet approved or denied the request")
     }
@@ -71,12 +71,12 @@ impl OAuthError {
         self.error == PENDING
     }
 
-    /// The person has not answered yet, and the device polls too often.
+    /// The request is still pending, and the device is polling too often.
     pub fn slow_down() -> OAuthError {
         OAuthError::new("slow_down", 400, "the request is still pending: increase the polling interval by 5 seconds")
     }
 
-    /// A person refused what a device asked for.
+    /// The user denied the device's request.
     pub fn access_denied(description: &str) -> OAuthError {
         OAuthError::new("access_denied", 400, description)
     }
@@ -121,12 +121,12 @@ impl OAuthError {
 
     /// The value of `WWW-Authenticate`, if the error comes with a challenge (RFC 7617, section 2).
     pub fn www_authenticate(&self, realm: &str) -> Option<String> {
-        self.challenge.then(|| format!("Basic realm=\"{}\", charset=\"UTF-8\"", quotable(realm)))
+        self.challenge.then(|| format!("Basic realm=\"{}\", charset=\"UTF-8\"", sanitize_realm(realm)))
     }
 }
 
 /// A realm in a form that is safe inside a quoted header value.
-pub fn quotable(realm: &str) -> String {
+pub fn sanitize_realm(realm: &str) -> String {
     realm.chars().filter(|c| matches!(c, ' '..='~') && !matches!(c, '"' | '\\')).collect()
 }
 

@@ -1,5 +1,5 @@
-//! Forms as OAuth endpoints take them (`application/x-www-form-urlencoded`): bounded, strict, and never printed, since
-//! they carry secrets.
+//! A strict, size-limited parser for the `application/x-www-form-urlencoded` bodies of OAuth endpoints. Values are
+//! never printed, because they may be secrets.
 
 use std::fmt;
 
@@ -7,15 +7,15 @@ use zeroize::Zeroizing;
 
 use super::OAuthError;
 
-/// Bytes of a form.
+/// The maximum size of a form.
 pub const MAX_FORM_BYTES: usize = 16 << 10;
-/// Parameters of a form.
+/// The maximum number of parameters in a form.
 pub const MAX_PARAMETERS: usize = 32;
 
 /// Parameters that may occur several times (RFC 8707, section 2; RFC 8693, section 2.1).
 const REPEATABLE: [&str; 2] = ["resource", "audience"];
 
-/// A parsed form. All names and values lie decoded in one buffer, which is wiped when the form is dropped.
+/// A parsed form. All decoded names and values share one buffer, which is zeroized on drop.
 #[derive(Default)]
 pub struct Form {
     text: Zeroizing<String>,
@@ -32,8 +32,8 @@ struct PairOffsets {
 }
 
 impl Form {
-    /// Reads a form. Refused: more than [`MAX_FORM_BYTES`] or [`MAX_PARAMETERS`], a parameter twice (RFC 6749, section 3.2),
-    /// a broken percent-encoding, and what is not UTF-8.
+    /// Parses a form. Fails if it exceeds [`MAX_FORM_BYTES`] or [`MAX_PARAMETERS`], repeats a parameter (RFC 6749,
+    /// section 3.2), or has invalid percent-encoding or UTF-8.
     pub fn parse(body: &[u8]) -> Result<Form, OAuthError> {
         let form = Form::read(body)?;
         if form.repeated(|_| true).next().is_some() {
@@ -42,12 +42,14 @@ impl Form {
         Ok(form)
     }
 
-    /// Reads a form in which parameters may occur twice. The first value counts, and [`Form::doubled`] names such
+    /// Reads a form in which parameters may occur twice. The first value counts, and [`Form::duplicates`] names such
     /// parameters.
     pub(super) fn read(body: &[u8]) -> Result<Form, OAuthError> {
         if body.len() > MAX_FORM_BYTES {
             return Err(OAuthError::invalid_request("the form must not exceed 16384 bytes"));
         }
+        // Decoding never lengthens the input, so the buffer is not reallocated, which would leave secrets in freed
+        // memory.
         let mut decoded = Zeroizing::new(Vec::with_capacity(body.len()));
         let mut spans = [PairOffsets::default(); MAX_PARAMETERS];
         let mut len = 0;
@@ -60,7 +62,7 @@ impl Form {
             len += 1;
         }
         let form = Form { text: into_utf8(decoded)?, spans, len };
-        form.check_borders()?;
+        form.check_char_boundaries()?;
         Ok(form)
     }
 
@@ -75,19 +77,19 @@ impl Form {
     }
 
     /// Parameters that have two values although only one is allowed.
-    pub(super) fn doubled(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn duplicates(&self) -> impl Iterator<Item = &str> {
         self.repeated(|value| !value.is_empty())
     }
 
     /// Parameters that occur twice, though only one is allowed. Those whose value does not satisfy `counts` are
     /// ignored.
     fn repeated(&self, counts: fn(&str) -> bool) -> impl Iterator<Item = &str> {
-        let is_earlier = move |place: usize, name: &str| {
-            self.pairs().take(place).any(|(earlier, value)| earlier == name && counts(value))
+        let is_earlier = move |index: usize, name: &str| {
+            self.pairs().take(index).any(|(earlier, value)| earlier == name && counts(value))
         };
         let counted = self.pairs().enumerate().filter(move |(_, (_, value))| counts(value));
         let repeated =
-            counted.filter(move |(place, (name, _))| !REPEATABLE.contains(name) && is_earlier(*place, name));
+            counted.filter(move |(index, (name, _))| !REPEATABLE.contains(name) && is_earlier(*index, name));
         repeated.map(|(_, (name, _))| name)
     }
 
@@ -115,11 +117,12 @@ impl Form {
         (&self.text[start..middle], &self.text[middle..end])
     }
 
-    /// The buffer as a whole is UTF-8, but two halves of a character may have met across a border of names and values.
-    fn check_borders(&self) -> Result<(), OAuthError> {
-        let is_whole = |at: u16| self.text.is_char_boundary(at as usize);
+    /// Rejects a multi-byte character that is split between two names or values. Validating the whole buffer as UTF-8
+    /// does not detect this.
+    fn check_char_boundaries(&self) -> Result<(), OAuthError> {
+        let is_boundary = |at: u16| self.text.is_char_boundary(at as usize);
         let mut spans = self.spans[..self.len].iter();
-        if spans.all(|span| is_whole(span.start) && is_whole(span.middle)) { Ok(()) } else { Err(not_utf8()) }
+        if spans.all(|span| is_boundary(span.start) && is_boundary(span.middle)) { Ok(()) } else { Err(not_utf8()) }
     }
 }
 

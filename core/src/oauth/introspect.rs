@@ -1,5 +1,5 @@
-//! Introspection (RFC 7662). Unauthenticated callers learn nothing, and no details of an inactive token are returned to
-//! anybody.
+//! Token introspection (RFC 7662). Callers must authenticate, and the response for an inactive token contains no
+//! details.
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
@@ -7,26 +7,27 @@ use serde_json::{Map, Value, json};
 
 use super::claims::for_access_token;
 use super::client::{Caller, authenticate_as};
+use super::external_token::{self, ExternalToken};
 use super::mapping::Mapper;
-use super::outside::{self, Outside};
-use super::person::{AcceptedToken, Person, TokenFault, validate_access_token};
-use super::verify::Proof;
+use super::token_user::{AcceptedToken, TokenFault, TokenUser, validate_access_token};
+use super::verify::SignatureCache;
 use super::{
-    AccessTokenClaims, ActClaim, Audience, Confirmation, OAuthError, Presentation, UnsignedJwt, chosen, signer_for,
+    AccessTokenClaims, ActClaim, Audience, ClientRequest, Confirmation, OAuthError, UnsignedJwt, client_alg,
+    signer_for,
 };
 use super::{keycloak, pairwise};
-use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
+use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{AppProtocol, ClaimTarget, Client, Namespace, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Introspection {
-    /// The token is good.
+    /// The token is valid and was issued by this cluster.
     Active(Box<ActiveToken>),
-    /// The token is valid, and from another issuer. The answer has its claims as they are.
+    /// The token is valid and comes from a trusted external issuer. Its claims are returned unchanged.
     Outside(Map<String, Value>),
-    /// The token is not valid. The answer does not say why.
+    /// The token is invalid, or the caller may not introspect it. The response gives no reason.
     Inactive,
 }
 
@@ -81,8 +82,8 @@ struct InactiveToken {
 /// `POST /introspect`: a confidential client asks about a token.
 #[derive(Debug)]
 pub struct Introspect {
-    presentation: Presentation,
-    proof: Proof,
+    request: ClientRequest,
+    proof: SignatureCache,
 }
 
 /// Introspection with a signed answer, a JWT that the caller can present to others (RFC 9701).
@@ -91,16 +92,16 @@ pub struct IntrospectSigned(pub Introspect);
 
 impl IntrospectSigned {
     /// The introspection response as a JWT for this caller, to be signed.
-    fn signed(&self, on: &Context<'_>, told: &Introspection) -> Result<UnsignedJwt, OAuthError> {
-        let caller = self.0.presentation.names();
+    fn to_jwt(&self, on: &Context<'_>, response: &Introspection) -> Result<UnsignedJwt, OAuthError> {
+        let caller = self.0.request.client_id();
         let profile = on.state.get::<Client>(&caller);
-        let algorithm = profile.and_then(|client| chosen(client, &client.introspection_signed_response_alg));
+        let algorithm = profile.and_then(|client| client_alg(client, &client.introspection_signed_response_alg));
         let realm_issuer = profile.and_then(|client| on.state.realm_issuer_of(client));
         let claims = json!({
             "iss": realm_issuer.as_ref().unwrap_or(&on.state.config.issuer),
             "aud": caller,
             "iat": on.now.wall.seconds(),
-            "token_introspection": told,
+            "token_introspection": response,
         });
         Ok(signer_for(on.state, algorithm)?.jwt("token-introspection+jwt", &claims))
     }
@@ -116,7 +117,7 @@ impl Question for IntrospectSigned {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let sign = |told: Result<Introspection, OAuthError>| self.signed(on, &told?);
+        let sign = |response: Result<Introspection, OAuthError>| self.to_jwt(on, &response?);
         match self.0.decide(on) {
             Outcome::Done { answer, changes } => Outcome::Done { answer: sign(answer), changes },
             Outcome::Missing(wanted, answer) => Outcome::Missing(wanted, sign(answer)),
@@ -127,51 +128,59 @@ impl Question for IntrospectSigned {
 
 impl Introspect {
     /// The introspection request of a client.
-    pub fn new(presentation: Presentation) -> Introspect {
-        Introspect { presentation, proof: Proof::default() }
+    pub fn new(request: ClientRequest) -> Introspect {
+        Introspect { request, proof: SignatureCache::default() }
     }
 
-    fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<Introspection, OAuthError>>, Stop<OAuthError>> {
-        let caller = authenticate_as(on, &self.presentation, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
+    fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<Introspection, OAuthError>>, EarlyExit<OAuthError>> {
+        let caller = authenticate_as(on, &self.request, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
         if !caller.client.is_confidential() {
             return Err(OAuthError::invalid_client("only confidential clients can introspect tokens").into());
         }
-        let token = self.presentation.form.get("token");
+        let token = self.request.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
-        let told = |told| Ok(Outcome::answer(Ok(told)));
+        let response = |response| Ok(Outcome::answer(Ok(response)));
         // If no node knows the key, the token is not ours.
         let unknown = |wanted| Ok(Outcome::Missing(wanted, Ok(Introspection::Inactive)));
         match validate_access_token(on, token, &self.proof) {
-            Ok(AcceptedToken { claims, .. }) if !is_for(on.state, &caller, &claims) => told(Introspection::Inactive),
-            // The token may have been issued to another app, whose access rule is not the caller's.
-            Ok(AcceptedToken { person: Some(person), .. })
-                if !person.may_use(on.state, &caller.id) && !mutants::on(Mutant::IntrospectorRuleUnread) =>
-            {
-                unknown(on.state.newer_use(&person.name, &caller.id))
+            Ok(AcceptedToken { claims, .. }) if !may_introspect(on.state, &caller, &claims) => {
+                response(Introspection::Inactive)
             }
-            Ok(AcceptedToken { claims, person }) => {
-                told(Introspection::Active(Box::new(ActiveToken::of(on.state, &caller, claims, person))))
+            // The token may have been issued to another app, whose access rule is not the caller's.
+            Ok(AcceptedToken { user: Some(user), .. })
+                if !user.may_use(on.state, &caller.id) && !mutants::on(Mutant::IntrospectorRuleUnread) =>
+            {
+                unknown(on.state.newer_use(&user.name, &caller.id))
+            }
+            Ok(AcceptedToken { claims, user }) => {
+                response(Introspection::Active(Box::new(ActiveToken::of(on.state, &caller, claims, user))))
             }
             Err(TokenFault::Unavailable) => Err(OAuthError::not_ready().into()),
             Err(TokenFault::Missing(wanted)) => unknown(wanted),
-            Err(TokenFault::Malformed) => told(of_outside(on, &caller, token)?),
-            Err(TokenFault::Invalid) => told(Introspection::Inactive),
+            Err(TokenFault::Malformed) => response(introspect_external(on, &caller, token)?),
+            Err(TokenFault::Invalid) => response(Introspection::Inactive),
         }
     }
 }
 
 /// The answer about a token of another issuer: all its claims, if the caller may introspect it.
-fn of_outside(on: &Context<'_>, caller: &Caller<'_>, token: &str) -> Result<Introspection, Stop<OAuthError>> {
-    let Some(Outside { issuer, mut claims }) = outside::judge(on, token)? else { return Ok(Introspection::Inactive) };
+fn introspect_external(
+    on: &Context<'_>,
+    caller: &Caller<'_>,
+    token: &str,
+) -> Result<Introspection, EarlyExit<OAuthError>> {
+    let Some(ExternalToken { issuer, mut claims }) = external_token::verify(on, token)? else {
+        return Ok(Introspection::Inactive);
+    };
     let is_callers = |name: &Value| {
         name.as_str().is_some_and(|name| name == caller.id || caller.client.audience.iter().any(|own| own == name))
     };
-    let is_meant = match claims.get("aud") {
+    let is_audience = match claims.get("aud") {
         Some(Value::Array(names)) => names.iter().any(is_callers),
         Some(name) => is_callers(name),
         None => false,
     };
-    if !issuer.introspected || !(is_meant || caller.client.introspects_all) {
+    if !issuer.introspected || !(is_audience || caller.client.introspects_all) {
         return Ok(Introspection::Inactive);
     }
     claims.insert("active".into(), true.into());
@@ -184,7 +193,7 @@ impl Question for Introspect {
     const NAME: &'static str = "introspect";
 
     fn subject(&self) -> String {
-        self.presentation.names()
+        self.request.client_id()
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
@@ -194,26 +203,26 @@ impl Question for Introspect {
 
 /// Whether a client may see a token: its own ones, those that are meant for it, and all if its profile says so.
 /// For an app from Keycloak, "all" means those of its realm.
-fn is_for(view: &View, caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
+fn may_introspect(view: &View, caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
     let realm = &caller.client.keycloak_realm;
     let is_of_realm = || view.get::<Client>(&claims.client_id).is_some_and(|owner| owner.keycloak_realm == *realm);
     let sees_all = caller.client.introspects_all && (realm.is_none() || is_of_realm());
-    concerns(caller, claims) || sees_all || mutants::on(Mutant::StrangersTold)
+    is_client_or_audience(caller, claims) || sees_all || mutants::on(Mutant::StrangersTold)
 }
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.
 /// The audience of an app from Keycloak lists the services that it calls, so only its client ID names it.
-pub(super) fn concerns(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
+pub(super) fn is_client_or_audience(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
     let resource = &caller.client.mcp_resource;
     let is_resource =
         |audience: &str| resource.is_some() && crate::state::canonical_mcp_resource(audience) == *resource;
     let own: &[String] = if caller.client.is_from_keycloak() { &[] } else { &caller.client.audience };
     let names = |audience: &String| *audience == *caller.id || own.contains(audience) || is_resource(audience);
-    let is_meant = match &claims.aud {
+    let is_audience = match &claims.aud {
         Audience::One(audience) => names(audience),
         Audience::Many(audiences) => audiences.iter().any(names),
     };
-    claims.client_id == caller.id || is_meant
+    claims.client_id == caller.id || is_audience
 }
 
 /// Whether the caller is a client with pairwise subjects that asks about its own token without the scope `profile`.
@@ -238,12 +247,12 @@ fn current_claims(view: &View, client: &Client, token: &AccessTokenClaims, user:
 }
 
 impl ActiveToken {
-    fn of(view: &View, caller: &Caller<'_>, claims: AccessTokenClaims, person: Option<Person>) -> ActiveToken {
+    fn of(view: &View, caller: &Caller<'_>, claims: AccessTokenClaims, person: Option<TokenUser>) -> ActiveToken {
         let user = person.as_ref().map(|person| &*person.name);
         let owner = view.get::<Client>(&claims.client_id);
         let user_claims = owner.map(|client| current_claims(view, client, &claims, user)).unwrap_or_default();
         let username =
-            |person: Person| view.name_for_app(Some(caller.client), Namespace::Users, &person.name).to_owned();
+            |person: TokenUser| view.name_for_app(Some(caller.client), Namespace::Users, &person.name).to_owned();
         ActiveToken {
             user_claims,
             username: person.map(username).filter(|_| !hides_username(caller, &claims)),

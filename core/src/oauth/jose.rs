@@ -1,5 +1,5 @@
-//! JSON Web Signatures of others (RFC 7515): client assertions, proofs of possession, tokens of other issuers. Each
-//! caller decides which algorithms, types and claims it accepts.
+//! Parses and verifies third-party JSON Web Signatures (RFC 7515): client assertions, DPoP proofs and tokens of other
+//! issuers. Each caller decides which algorithms, types and claims it accepts.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -7,30 +7,30 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
-use crate::ask::Context;
 use crate::crypto::{ForeignKey, RsaPublicKey};
+use crate::request::Context;
 
-/// Algorithms under which others may sign. RS256 is for signers that support nothing better.
+/// The accepted asymmetric algorithms. RS256 is for signers that support nothing better.
 pub(crate) const ALGORITHMS: [&str; 4] = ["ES256", "PS256", "EdDSA", "RS256"];
 /// The algorithms that FAPI 2.0 allows, which are all but RS256.
 pub(super) const STRONG_ALGORITHMS: [&str; 3] = ["ES256", "PS256", "EdDSA"];
 /// The algorithm of `client_secret_jwt`, with the client secret as the key. Only client assertions may use it.
-pub(crate) const BY_SECRET: &str = "HS256";
-/// Bytes of a signed text.
+pub(crate) const HS256: &str = "HS256";
+/// The maximum length of a compact JWS.
 const MAX_BYTES: usize = 16 << 10;
 /// The most keys of one JWK Set that are tried on a signature.
 const MAX_KEYS: usize = 32;
-/// Bytes of the modulus of an RSA key: 2048 to 8192 bits.
+/// The allowed length of an RSA modulus: 2048 to 8192 bits.
 const RSA_MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=1024;
 
 /// A parsed JWS, not verified yet.
 #[derive(Debug)]
 pub(super) struct Jws<'a> {
-    /// One of [`ALGORITHMS`], or [`BY_SECRET`].
+    /// One of [`ALGORITHMS`], or [`HS256`].
     pub algorithm: &'static str,
     pub header: Map<String, Value>,
     pub claims: Map<String, Value>,
-    signed: &'a [u8],
+    signing_input: &'a [u8],
     signature: Vec<u8>,
 }
 
@@ -38,50 +38,58 @@ impl<'a> Jws<'a> {
     /// Reads the compact form. `None` for anything else, for other algorithms, and if there are critical extensions,
     /// none of which is supported.
     pub fn read(text: &'a str) -> Option<Jws<'a>> {
-        Jws::read_any(text).filter(|jws| jws.algorithm != BY_SECRET)
+        Jws::read_any(text).filter(|jws| jws.algorithm != HS256)
     }
 
     /// Reads the compact form like [`Jws::read`], and also accepts HS256, which takes a shared secret.
     pub fn read_any(text: &'a str) -> Option<Jws<'a>> {
         let text = Some(text).filter(|text| text.len() <= MAX_BYTES)?;
-        let (signed, signature) = text.rsplit_once('.')?;
-        let (header, claims) = signed.split_once('.')?;
-        let header = object(header)?;
+        let (signing_input, signature) = text.rsplit_once('.')?;
+        let (header, claims) = signing_input.split_once('.')?;
+        let header = decode_object(header)?;
         let algorithm = match header.get("alg")?.as_str()? {
             // EdDSA by its newer name (RFC 9864).
             "Ed25519" => "EdDSA",
-            name => ALGORITHMS.into_iter().chain([BY_SECRET]).find(|known| *known == name)?,
+            name => ALGORITHMS.into_iter().chain([HS256]).find(|known| *known == name)?,
         };
         let is_plain = !header.contains_key("crit");
         let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
-        is_plain.then_some(Jws { algorithm, header, claims: object(claims)?, signed: signed.as_bytes(), signature })
+        is_plain.then_some(Jws {
+            algorithm,
+            header,
+            claims: decode_object(claims)?,
+            signing_input: signing_input.as_bytes(),
+            signature,
+        })
     }
 
     /// Whether the owner of this key signed the JWS.
     pub fn is_signed_with(&self, on: &Context<'_>, key: &Value) -> bool {
-        foreign_key(self.algorithm, key).is_some_and(|key| on.crypto.is_signed_by(&key, self.signed, &self.signature))
+        foreign_key(self.algorithm, key)
+            .is_some_and(|key| on.crypto.is_signed_by(&key, self.signing_input, &self.signature))
     }
 
     /// Whether the HMAC was made with this secret.
-    pub fn is_made_with(&self, secret: &str) -> bool {
+    pub fn verify_hmac(&self, secret: &str) -> bool {
         let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
-        self.algorithm == BY_SECRET && mac.chain_update(self.signed).verify_slice(&self.signature).is_ok()
+        self.algorithm == HS256 && mac.chain_update(self.signing_input).verify_slice(&self.signature).is_ok()
     }
 
     /// Whether the owner of one of these keys signed the JWS (RFC 7517, section 5). The header may name the key.
     pub fn is_signed_by_one_of(&self, on: &Context<'_>, keys: &Value) -> bool {
-        let named = self.header.get("kid").and_then(Value::as_str);
+        let kid = self.header.get("kid").and_then(Value::as_str);
         let keys = keys.get("keys").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-        let fits = |key: &&Value| named.is_none() || key.get("kid").and_then(Value::as_str) == named;
-        keys.iter().filter(fits).take(MAX_KEYS).any(|key| self.is_signed_with(on, key))
+        let has_kid = |key: &&Value| kid.is_none() || key.get("kid").and_then(Value::as_str) == kid;
+        keys.iter().filter(has_kid).take(MAX_KEYS).any(|key| self.is_signed_with(on, key))
     }
 
-    /// A claim that is text.
+    /// Returns a claim if it is a string.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.claims.get(name)?.as_str()
     }
 
-    /// A claim that is a NumericDate, in whole seconds. `None` if there is no such claim, `Some(None)` if it is no date.
+    /// Returns a NumericDate claim in whole seconds: `None` if it is absent, and `Some(None)` if it is not a valid
+    /// date.
     pub fn date(&self, name: &str) -> Option<Option<u64>> {
         let value = self.claims.get(name)?;
         let fraction =
@@ -90,7 +98,7 @@ impl<'a> Jws<'a> {
     }
 }
 
-fn object(encoded: &str) -> Option<Map<String, Value>> {
+fn decode_object(encoded: &str) -> Option<Map<String, Value>> {
     match serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()? {
         Value::Object(object) => Some(object),
         _ => None,
@@ -103,19 +111,20 @@ pub(super) fn has_usable_key(keys: &Value) -> bool {
     keys.any(|key| ALGORITHMS.iter().any(|algorithm| foreign_key(algorithm, key).is_some()))
 }
 
-/// The public key in a JWK (RFC 7517), if it is for this algorithm. A JWK with the private half is refused: such a key is no secret any more.
+/// Extracts the public key from a JWK (RFC 7517), if it suits this algorithm. A JWK that includes the private key is
+/// rejected, because that key is no longer secret.
 fn foreign_key(algorithm: &str, key: &Value) -> Option<ForeignKey> {
     let text = |name: &str| key.get(name).and_then(Value::as_str);
     let bytes = |name: &str| URL_SAFE_NO_PAD.decode(text(name)?).ok();
-    let is_for_this = text("use").is_none_or(|used| used == "sig")
+    let is_suitable = text("use").is_none_or(|used| used == "sig")
         && text("alg").is_none_or(|own| own == algorithm || own == "Ed25519" && algorithm == "EdDSA");
-    if !is_for_this || key.get("d").is_some() {
+    if !is_suitable || key.get("d").is_some() {
         return None;
     }
     let rsa = || {
         let (modulus, exponent) = (bytes("n")?, bytes("e")?);
-        let is_sound = RSA_MODULUS_BYTES.contains(&modulus.len()) && (1..=8).contains(&exponent.len());
-        is_sound.then_some(RsaPublicKey { modulus, exponent })
+        let is_valid = RSA_MODULUS_BYTES.contains(&modulus.len()) && (1..=8).contains(&exponent.len());
+        is_valid.then_some(RsaPublicKey { modulus, exponent })
     };
     match (algorithm, text("kty")?, text("crv")) {
         ("ES256", "EC", Some("P-256")) => {

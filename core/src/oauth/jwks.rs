@@ -1,4 +1,4 @@
-//! The JWK set (RFC 7517): the verifying keys of all admitted nodes, and never a private one.
+//! Builds the cluster's JWK Set (RFC 7517) from the public signing keys of all admitted nodes.
 
 use std::time::Duration;
 
@@ -6,26 +6,27 @@ use serde_json::{Map, Value, json};
 
 use super::verify::is_retired;
 use crate::crypto::JwsAlgorithm;
-use crate::keys::members;
+use crate::keys::jwk_members;
 use crate::state::{TokenKey, View};
 use crate::time::Wall;
 
 /// The keys that tokens may be signed by, now or soon, in the order of their kids. Retired and withdrawn ones are left out.
 pub fn jwks(view: &View, now: Wall) -> Value {
-    let is_good =
+    let is_current =
         |key: &&TokenKey| !is_retired(view, key.published.stage, now) && !view.key_is_withdrawn(&key.published.kid);
-    let keys = view.token_keys.values().map(|key| &**key).filter(is_good).map(jwk).collect::<Vec<_>>();
+    let keys = view.token_keys.values().map(|key| &**key).filter(is_current).map(jwk).collect::<Vec<_>>();
     json!({ "keys": keys })
 }
 
-/// Whether the key set may be served. Caches keep it, so a node that is still starting waits for its own keys of those algorithms beside ES256 that
-/// clients need at once. An unconfirmed database may contain keys that were withdrawn.
+/// Whether the key set is complete enough to be served and cached. A starting node first waits for its own keys for
+/// the additional algorithms that clients need immediately. An unconfirmed database is never served, because it may
+/// contain withdrawn keys.
 pub fn jwks_is_complete(view: &View) -> bool {
     let is_own =
         |key: &TokenKey, algorithm| key.owner == view.identity.node && key.published.algorithm() == algorithm;
     let has_own = |algorithm| view.token_keys.values().any(|key| is_own(key, algorithm));
-    let mut further = JwsAlgorithm::FURTHER.into_iter().filter(|algorithm| view.config.waits_for_key(*algorithm));
-    !view.token_keys.is_empty() && !view.is_recovering() && (view.readiness.is_ready() || further.all(has_own))
+    let mut additional = JwsAlgorithm::FURTHER.into_iter().filter(|algorithm| view.config.waits_for_key(*algorithm));
+    !view.token_keys.is_empty() && !view.is_recovering() && (view.readiness.is_ready() || additional.all(has_own))
 }
 
 /// For how long a resource server may cache the JWK Set: a rotated key waits this long before it signs.
@@ -36,7 +37,7 @@ pub fn jwks_max_age(view: &View) -> Duration {
 fn jwk(key: &TokenKey) -> Value {
     let published = &key.published;
     let mut jwk: Map<String, Value> =
-        members(&published.public).into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
+        jwk_members(&published.public).into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
     jwk.insert("use".into(), "sig".into());
     jwk.insert("alg".into(), published.algorithm().name().into());
     jwk.insert("kid".into(), (&*published.kid).into());

@@ -8,30 +8,31 @@ use serde_json::Value;
 
 use super::OAuthError;
 use super::jwt::{self, MAX_MAPPED_TOKEN_BYTES};
-use super::verify::{Flaw, is_retired};
-use crate::ask::Context;
+use super::verify::{TokenError, is_retired};
 use crate::crypto::JwsAlgorithm;
 use crate::keys::thumbprint;
 use crate::mutants::{self, Mutant};
+use crate::request::Context;
 use crate::state::{Client, JwsSigner, View};
 use crate::time::Wall;
 
 /// A token without its signature.
 pub struct UnsignedJwt {
-    signed: String,
+    signing_input: String,
     signer: JwsSigner,
 }
 
 impl JwsSigner {
-    /// A token with these claims, to be signed. `typ` keeps tokens of different uses apart (RFC 8725, section 3.11): of ID tokens it is `JWT`.
+    /// Builds an unsigned token. `typ` distinguishes kinds of tokens (RFC 8725, section 3.11), and is `JWT` for ID
+    /// tokens.
     pub fn jwt(&self, typ: &str, claims: &impl Serialize) -> UnsignedJwt {
         let header = format!(r#"{{"typ":"{typ}","alg":"{}","kid":"{}"}}"#, self.algorithm.name(), self.kid);
-        UnsignedJwt { signed: jwt::unsigned(&URL_SAFE_NO_PAD.encode(header), claims), signer: self.clone() }
+        UnsignedJwt { signing_input: jwt::unsigned(&URL_SAFE_NO_PAD.encode(header), claims), signer: self.clone() }
     }
 }
 
 /// The algorithm that a client chose for the JWTs that it verifies itself. RS256 is ignored with `fapi2` (FAPI 2.0 Security Profile, section 5.4).
-pub(super) fn chosen<'a>(client: &Client, named: &'a Option<String>) -> Option<&'a str> {
+pub(super) fn client_alg<'a>(client: &Client, named: &'a Option<String>) -> Option<&'a str> {
     let is_allowed = |name: &&str| client.fapi2 != Some(true) || *name != JwsAlgorithm::Rs256.name();
     named.as_deref().filter(is_allowed)
 }
@@ -46,60 +47,70 @@ pub(super) fn signer_for(view: &View, wanted: Option<&str>) -> Result<JwsSigner,
 }
 
 impl UnsignedJwt {
-    /// Whether the signature takes so long that only a few may be made at one time.
+    /// Whether signing is slow enough that concurrent signatures must be limited.
     pub fn is_slow(&self) -> bool {
         self.signer.algorithm.is_slow()
     }
 
     /// Signs the token.
     pub fn sign(self) -> String {
-        let UnsignedJwt { signed, signer } = self;
+        let UnsignedJwt { signing_input: signed, signer } = self;
         let signature = signer.key.sign(signed.as_bytes());
-        jwt::joined(signed, &signature)
+        jwt::with_signature(signed, &signature)
     }
 }
 
 impl View {
-    /// The claims of a token of this `typ` that a node of the cluster signed for a client. Keys that no longer sign
-    /// count until the last access token of their time has expired, which is a day. The caller checks all claims,
-    /// including the expiry.
+    /// Verifies a token of this `typ` that a node signed for a client, and returns its claims. A key is still
+    /// accepted for one day after it stops signing, until its last access token has expired. The caller checks all
+    /// claims, including the expiry.
     ///
     /// # Errors
-    /// Why the token is refused. After [`Flaw::UnknownKey`] a peer may have the key.
-    pub fn verify_jws(&self, typ: &str, token: &str, now: Wall) -> Result<Value, Flaw> {
-        let Parts { algorithm, kid, claims, signed, signature } = Parts::read(typ, token).ok_or(Flaw::Malformed)?;
+    /// Why the token is refused. After [`TokenError::UnknownKey`] a peer may have the key.
+    pub fn verify_jws(&self, typ: &str, token: &str, now: Wall) -> Result<Value, TokenError> {
+        let ParsedJwt { algorithm, kid, claims, signed, signature } =
+            ParsedJwt::read(typ, token).ok_or(TokenError::Malformed)?;
         let issuer = claims.get("iss").and_then(Value::as_str).unwrap_or_default();
         if issuer != self.config.issuer && !self.realm_issuers().any(|realm| realm == issuer) {
-            return Err(Flaw::ForeignIssuer);
+            return Err(TokenError::ForeignIssuer);
         }
         if self.key_is_withdrawn(&kid) {
-            return Err(Flaw::WithdrawnKey);
+            return Err(TokenError::WithdrawnKey);
         }
-        let Some(key) = self.token_keys.get(kid.as_str()) else { return Err(Flaw::UnknownKey(kid)) };
+        let Some(key) = self.token_keys.get(kid.as_str()) else { return Err(TokenError::UnknownKey(kid)) };
         if is_retired(self, key.published.stage, now) {
-            return Err(Flaw::RetiredKey);
+            return Err(TokenError::RetiredKey);
         }
-        if key.verify(algorithm, signed, &signature) { Ok(claims) } else { Err(Flaw::BadSignature) }
+        if key.verify(algorithm, signed, &signature) { Ok(claims) } else { Err(TokenError::BadSignature) }
     }
 }
 
 /// The claims of an ID token that is presented as a hint. Unlike [`View::verify_jws`], this accepts a retired key for
 /// as long as a session of its time can last. A hint grants no access, and the caller checks all claims.
-pub(super) fn verify_hint(on: &Context<'_>, token: &str) -> Result<Value, Flaw> {
+pub(super) fn verify_hint(on: &Context<'_>, token: &str) -> Result<Value, TokenError> {
     let (view, now) = (on.state, on.now.wall);
-    let flaw = match view.verify_jws("JWT", token, now) {
-        Err(flaw @ (Flaw::RetiredKey | Flaw::UnknownKey(_))) if !mutants::on(Mutant::RetiredKeyHintRejected) => flaw,
-        Err(flaw @ Flaw::WithdrawnKey) if mutants::on(Mutant::WithdrawnKeyHintTrusted) => flaw,
+    let error = match view.verify_jws("JWT", token, now) {
+        Err(error @ (TokenError::RetiredKey | TokenError::UnknownKey(_)))
+            if !mutants::on(Mutant::RetiredKeyHintRejected) =>
+        {
+            error
+        }
+        Err(error @ TokenError::WithdrawnKey) if mutants::on(Mutant::WithdrawnKeyHintTrusted) => error,
         verdict => return verdict,
     };
-    let Parts { algorithm, kid, claims, signed, signature } = Parts::read("JWT", token).ok_or(Flaw::Malformed)?;
-    let public = view.retired_key(&kid, now).filter(|public| thumbprint(public) == kid).ok_or(flaw)?;
+    let ParsedJwt { algorithm, kid, claims, signed, signature } =
+        ParsedJwt::read("JWT", token).ok_or(TokenError::Malformed)?;
+    let public = view.retired_key(&kid, now).filter(|public| thumbprint(public) == kid).ok_or(error)?;
     let verifier = on.crypto.jws_verifier(&public).filter(|_| public.algorithm() == algorithm);
-    if verifier.is_some_and(|key| key.verify(signed, &signature)) { Ok(claims) } else { Err(Flaw::BadSignature) }
+    if verifier.is_some_and(|key| key.verify(signed, &signature)) {
+        Ok(claims)
+    } else {
+        Err(TokenError::BadSignature)
+    }
 }
 
 /// A parsed JWT, not verified yet.
-struct Parts<'a> {
+struct ParsedJwt<'a> {
     algorithm: JwsAlgorithm,
     kid: String,
     claims: Value,
@@ -107,20 +118,20 @@ struct Parts<'a> {
     signature: Vec<u8>,
 }
 
-impl Parts<'_> {
+impl ParsedJwt<'_> {
     /// Parses a JWT; `None` unless it has exactly the form of this cluster's tokens.
-    fn read<'a>(typ: &str, token: &'a str) -> Option<Parts<'a>> {
+    fn read<'a>(typ: &str, token: &'a str) -> Option<ParsedJwt<'a>> {
         let token = Some(token).filter(|token| token.len() <= MAX_MAPPED_TOKEN_BYTES)?;
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
-        let (algorithm, kid) = jwt::named_key(typ, header)?;
+        let (algorithm, kid) = jwt::parse_header(typ, header)?;
         let claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
         // An access token in Keycloak's format has the header of an ID token.
         if claims.get("client_id").is_some() && claims.get(jwt::CLUSTER_ISSUER).is_some() {
             return None;
         }
         let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
-        Some(Parts { algorithm, kid, claims, signed: signed.as_bytes(), signature })
+        Some(ParsedJwt { algorithm, kid, claims, signed: signed.as_bytes(), signature })
     }
 }
 

@@ -1,5 +1,5 @@
-//! Access tokens as compact JWS (RFC 7515) with the profile of RFC 9068. One algorithm, one type: nothing is negotiated.
-//! The exception are tokens for apps from Keycloak, whose resource servers expect the type `JWT` and often RS256.
+//! Encodes and parses access tokens: compact JWS (RFC 7515) in the profile of RFC 9068. The algorithm and type are
+//! fixed, except for apps from Keycloak, whose resource servers expect the type `JWT` and often RS256.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -25,7 +25,8 @@ const KID_CHARS: usize = 43;
 const SIGNATURE_CHARS: usize = 86;
 const TYPICAL_CLAIMS_BYTES: usize = 512;
 
-/// The header of our access tokens. A member beyond these makes a token foreign: `crit` above all, but also any that names a key.
+/// The header of this cluster's tokens. Any other member, such as `crit` or one that supplies a key, causes the token
+/// to be rejected.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct JoseHeader<'a> {
@@ -59,26 +60,26 @@ pub struct AccessTokenClaims {
     pub nbf: Option<u64>,
     /// The id of the token, 16 bytes in base64url.
     pub jti: String,
-    /// Its scopes, with spaces between.
+    /// The space-separated scopes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// The cutoffs that were known when the token was issued. A later cutoff that applies to the token voids it.
+    /// The cutoffs that were known when the token was issued. Any other cutoff that applies to the token revokes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut: Option<String>,
-    /// The grant of a person's token, 16 bytes in base64url.
+    /// The grant ID of a user's token: 16 bytes in base64url.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant: Option<String>,
-    /// The person, encrypted so that only nodes of the cluster can read who it is.
+    /// The user's identity, encrypted so that only this cluster's nodes can read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
     /// Who acts for the subject.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub act: Option<ActClaim>,
-    /// For a token from an exchange: the client whose token was the first in the chain. A cutoff of that client voids this token, too.
-    /// For the token of an MCP client: the MCP server's app ID, with the same effect.
+    /// For an exchanged token, the client of the first token in the chain. For an MCP client's token, the MCP
+    /// server's app ID. A cutoff for that app also revokes this token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
-    /// The key or certificate without which the token is useless.
+    /// The key or certificate to which the token is bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cnf: Option<Confirmation>,
     /// The authorization details (RFC 9396, section 9.1).
@@ -89,9 +90,9 @@ pub struct AccessTokenClaims {
 /// Who acts for the subject of a token (RFC 8693, section 4.1).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActClaim {
-    /// Their own subject.
+    /// The actor's subject identifier.
     pub sub: String,
-    /// Who acted before them.
+    /// The previous actor in the delegation chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub act: Option<Box<ActClaim>>,
 }
@@ -135,7 +136,7 @@ impl Audience {
 }
 
 /// A parsed access token, not verified yet.
-pub(super) struct Unverified<'a> {
+pub(super) struct UnverifiedToken<'a> {
     pub(super) kid: String,
     pub(super) claims: AccessTokenClaims,
     pub(super) signed: &'a [u8],
@@ -157,18 +158,18 @@ pub(super) fn unsigned(header: &str, claims: &impl Serialize) -> String {
 /// Signs a token.
 pub(super) fn sign(token: String, key: &dyn SigningKey) -> String {
     let signature = key.sign(token.as_bytes());
-    joined(token, &signature)
+    with_signature(token, &signature)
 }
 
-/// A token with its signature.
-pub(super) fn joined(mut token: String, signature: &[u8]) -> String {
+/// Appends a signature to a token.
+pub(super) fn with_signature(mut token: String, signature: &[u8]) -> String {
     token.push('.');
     URL_SAFE_NO_PAD.encode_string(signature, &mut token);
     token
 }
 
 /// Parses a token; `None` unless it has exactly the form of this cluster's access tokens.
-pub(super) fn decode(token: &str) -> Option<Unverified<'_>> {
+pub(super) fn decode(token: &str) -> Option<UnverifiedToken<'_>> {
     if token.len() > MAX_MAPPED_TOKEN_BYTES {
         return None;
     }
@@ -178,16 +179,16 @@ pub(super) fn decode(token: &str) -> Option<Unverified<'_>> {
     let (algorithm, kid, claims) = match kid(header) {
         Some(kid) => (JwsAlgorithm::Es256, kid, read_claims().filter(|claims| !claims.aud.is_empty())?),
         None => {
-            let (algorithm, kid) = named_key("JWT", header)?;
+            let (algorithm, kid) = parse_header("JWT", header)?;
             (algorithm, kid, read_claims().filter(|claims| claims.cluster_issuer.is_some())?)
         }
     };
     let signature = match algorithm {
-        JwsAlgorithm::Es256 => exact::<{ size_of::<Signature>() }>(signature)?.to_vec(),
+        JwsAlgorithm::Es256 => decode_exact::<{ size_of::<Signature>() }>(signature)?.to_vec(),
         JwsAlgorithm::Rs256 => URL_SAFE_NO_PAD.decode(signature).ok()?,
         JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => return None,
     };
-    Some(Unverified { kid, claims, signed: signed.as_bytes(), algorithm, signature })
+    Some(UnverifiedToken { kid, claims, signed: signed.as_bytes(), algorithm, signature })
 }
 
 /// The subject that a token names; nothing of it is verified.
@@ -201,8 +202,8 @@ fn unverified_claim(token: &str, name: &str) -> Option<String> {
     claims.get(name)?.as_str().map(str::to_owned)
 }
 
-/// Exactly `N` bytes of base64url.
-pub(super) fn exact<const N: usize>(encoded: &str) -> Option<[u8; N]> {
+/// Decodes base64url text that contains exactly `N` bytes.
+pub(super) fn decode_exact<const N: usize>(encoded: &str) -> Option<[u8; N]> {
     let mut out = [0; N];
     let len = URL_SAFE_NO_PAD.decode_slice(encoded, &mut out).ok()?;
     (len == N).then_some(out)
@@ -217,7 +218,7 @@ fn kid(header: &str) -> Option<String> {
 
 /// The algorithm and the key that the header of a token names; `None` unless the header has this cluster's form and the
 /// wanted `typ`.
-pub(super) fn named_key(wanted: &str, header: &str) -> Option<(JwsAlgorithm, String)> {
+pub(super) fn parse_header(wanted: &str, header: &str) -> Option<(JwsAlgorithm, String)> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
     let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
     let algorithm = JwsAlgorithm::parse(alg)?;
@@ -225,5 +226,5 @@ pub(super) fn named_key(wanted: &str, header: &str) -> Option<(JwsAlgorithm, Str
 }
 
 fn is_kid(kid: &str) -> bool {
-    kid.len() == KID_CHARS && exact::<32>(kid).is_some()
+    kid.len() == KID_CHARS && decode_exact::<32>(kid).is_some()
 }

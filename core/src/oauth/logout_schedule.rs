@@ -10,7 +10,7 @@ use crate::time::Tick;
 /// A node waits this long for each other node with a lower id, so that they do not all notify the same apps.
 const PRECEDENCE_MS: u64 = 30_000;
 /// The delay before a failed logout notification is retried. It doubles with each further failure.
-const FIRST_PAUSE_MS: u64 = 30_000;
+const INITIAL_BACKOFF_MS: u64 = 30_000;
 const MAX_DOUBLINGS: u32 = 7;
 /// The most sessions whose apps are notified in one pass.
 const MAX_SESSIONS: usize = 256;
@@ -32,14 +32,14 @@ impl LogoutSchedule {
     /// Updates the schedule from the state, and returns the sessions whose apps this node should notify now.
     pub fn scan(&mut self, view: &View, now: Tick) -> Vec<[u8; 16]> {
         let rank = view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64;
-        self.update(&view.untold(), Tick(now.0 + PRECEDENCE_MS * rank));
+        self.update(&view.pending_logouts(), Tick(now.0 + PRECEDENCE_MS * rank));
         self.due(now)
     }
 
     /// Records that the attempt that began at `now` did not reach all apps of this session.
     pub fn note_failure(&mut self, sid: [u8; 16], now: Tick) {
         if let Some(session) = self.0.get_mut(&sid) {
-            let pause_ms = FIRST_PAUSE_MS << session.failures.min(MAX_DOUBLINGS);
+            let pause_ms = INITIAL_BACKOFF_MS << session.failures.min(MAX_DOUBLINGS);
             *session = LogoutRetry { due: Tick(now.0 + pause_ms), failures: session.failures + 1 };
         }
     }

@@ -13,7 +13,9 @@ use super::keycloak::tokens;
 use crate::mutants::{self, Mutant};
 use crate::state::attributes::{Attributes, GROUP_NAME, GROUP_PATH, INHERITED_GROUPS, SERVICE_GROUPS};
 use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved};
-use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, Client, Member, Namespace, Profile, View};
+use crate::state::{
+    ClaimMapping, ClaimSource, ClaimTarget, ClaimType, Client, CollectionValue, Namespace, Profile, View,
+};
 
 /// The most bytes of claims in a token of an app with mappings.
 pub(super) const MAX_CLAIMS_BYTES: usize = 8 << 10;
@@ -259,7 +261,7 @@ impl<'a> Mapper<'a> {
             let is_inherited = own.get(INHERITED_GROUPS).iter().any(|it| it == key || it == name || *it == path);
             let short = group.get(GROUP_NAME).first().map(String::as_str).or_else(|| path.rsplit('/').next())?;
             let shown = full_path.map_or(name, |is_full| if is_full { &path } else { short });
-            (!is_inherited && (self.app.hears_of(key) || self.app.hears_of(name))).then(|| shown.to_owned())
+            (!is_inherited && (self.app.may_see_group(key) || self.app.may_see_group(name))).then(|| shown.to_owned())
         };
         let Account::User(user) = self.account else {
             return own.get(SERVICE_GROUPS).iter().filter_map(|it| show(it, it, Attributes::default())).collect();

@@ -1,19 +1,20 @@
-//! OAuth 2.0 and OpenID Connect: what clients and resource servers ask for, each as a [`crate::ask::Question`]; keys and metadata as
-//! functions of the view. Nothing here changes state, waits, or reads anything but its arguments.
+//! The OAuth 2.0 and OpenID Connect endpoints. Each request is a [`crate::ask::Question`], and the key set and
+//! metadata are functions of the view. This module performs no I/O, and returns its changes instead of writing them.
 
 mod assertion;
+mod authorization_details;
 mod authorize;
 mod backchannel_logout;
-mod browser;
 mod certificate;
 mod claims;
 mod client;
 mod client_keys;
-mod details;
+mod connected_apps;
 mod device;
 mod discovery;
 mod dpop;
 mod error;
+mod external_token;
 mod form;
 pub mod grants;
 mod introspect;
@@ -22,22 +23,21 @@ mod jwks;
 mod jws;
 mod jwt;
 mod keycloak;
-mod listed;
+mod known_browser;
 mod logout_schedule;
 mod mapping;
 mod mcp;
 pub(crate) mod near_miss;
-mod once;
-mod outside;
 pub(crate) mod pairwise;
 mod password_login;
-mod person;
 mod pkeys;
+mod replay;
 mod revoke;
 mod rp_logout;
 mod sealed;
 mod secret_upgrade;
 mod token;
+mod token_user;
 mod upstream;
 mod userinfo;
 mod verify;
@@ -47,38 +47,53 @@ pub use authorize::AccessDenied as Turned;
 pub(crate) use authorize::Handover;
 pub(crate) use authorize::site_sign_in_url;
 pub use authorize::{
-    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, McpConsent, NeedsFreshSignIn,
-    PushRequest, Pushed, TakeBack, challenge,
+    AccessDenied, App, Authorization, Authorize, ConfirmSignIn, ConsentPrompt, GrantConsent, McpConsent,
+    NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, challenge,
 };
 pub use backchannel_logout::NotifyApps;
-pub use browser::{IsKnownBrowser, RememberBrowser};
 pub use certificate::ClientCertificate;
 pub(crate) use client::secret_matches;
-pub use client::{MAX_AUTHORIZATION_BYTES, Presentation};
+pub use client::{ClientRequest, MAX_AUTHORIZATION_BYTES};
 pub use device::{
     AnswerDevice, AuthorizeDevice, DeviceAuthorization, DeviceFault, FindDevice, POLL_INTERVAL_S, WaitingDevice,
 };
 pub use discovery::{current_discovery, discovery};
-pub use dpop::{BadProof, KeyProof, fresh_nonce};
-pub use error::{OAuthError, quotable};
+pub use dpop::{DpopError, DpopProof, fresh_nonce};
+pub use error::{OAuthError, sanitize_realm};
 pub use form::{Form, MAX_FORM_BYTES, MAX_PARAMETERS};
 pub use introspect::{ActiveToken, Introspect, IntrospectSigned, Introspection};
-pub(crate) use jose::{ALGORITHMS as FOREIGN_ALGORITHMS, BY_SECRET};
+pub(crate) use jose::{ALGORITHMS as FOREIGN_ALGORITHMS, HS256};
 pub use jwks::{jwks, jwks_is_complete, jwks_max_age};
 pub use jws::UnsignedJwt;
-use jws::{chosen, signer_for};
+use jws::{client_alg, signer_for};
 pub use jwt::{AccessTokenClaims, ActClaim, Audience, Confirmation, MAX_MAPPED_TOKEN_BYTES, MAX_TOKEN_BYTES};
 pub use keycloak::{LogOutByRefreshToken, realm_discovery, realm_info};
+pub use known_browser::{IsKnownBrowser, RememberBrowser};
 pub use logout_schedule::LogoutSchedule;
 pub use mcp::McpClient;
 pub(crate) use mcp::is_reserved_scope;
-pub use password_login::{ClaimWish, IssueForLogin, RenewLogin};
-pub(crate) use person::validate_access_token;
+pub use password_login::{ClaimRequest, IssueForLogin, RenewLogin};
 pub use pkeys::pkeys;
 pub use revoke::Revoke;
-pub use rp_logout::{CheckLogoutRedirect, FindLogoutRedirect, Leaving, LogoutRedirect, RejectedRedirect, SignOut};
+pub use rp_logout::{
+    CheckLogoutRedirect, FindLogoutRedirect, LogoutOutcome, LogoutRedirect, RejectedRedirect, SignOut,
+};
 pub use secret_upgrade::UpgradeSecret;
-pub use token::{IssueToken, Issued, TokenReply};
-pub use upstream::{ComeBack, LeaveFor, Left, ProbeResponse, ProbeStep, Returned, probe_upstream};
+pub use token::{GrantedTokens, IssueToken, TokenReply};
+pub(crate) use token_user::validate_access_token;
+pub use upstream::{
+    ProbeResponse, ProbeStep, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult, UpstreamRedirect,
+    probe_upstream,
+};
 pub use userinfo::{BearerError, UserInfo, UserInfoReply};
-pub use verify::{Flaw, Presented, Proof, VerifiedToken, verify};
+pub use verify::{PresentedToken, SignatureCache, TokenError, VerifiedToken, verify};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    ClaimRequest as ClaimWish, ClientRequest as Presentation, ConsentPrompt as Asking, DpopError as BadProof,
+    DpopProof as KeyProof, GrantConsent as Allow, GrantedTokens as Issued, LogoutOutcome as Leaving,
+    ParResponse as Pushed, PresentedToken as Presented, RevokeConsent as TakeBack, SignatureCache as Proof,
+    StartUpstreamSignIn as LeaveFor, TokenError as Flaw, UpstreamCallback as ComeBack,
+    UpstreamCallbackResult as Returned, UpstreamRedirect as Left, sanitize_realm as quotable,
+};

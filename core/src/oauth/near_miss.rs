@@ -90,7 +90,7 @@ impl NearMiss {
         if percent_decode_str(one).eq(percent_decode_str(other)) {
             return Some(NearMiss::PercentEncoding);
         }
-        let (a, b) = (Components::of(one)?, Components::of(other)?);
+        let (a, b) = (Components::parse(one)?, Components::parse(other)?);
         let (host, other_host) = (a.host.unwrap_or_default(), b.host.unwrap_or_default());
         let only_host = Components { host: b.host, ..a } == b;
         let only_port = Components { port: b.port, ..a } == b;

@@ -1,13 +1,13 @@
-//! Subject identifiers (OpenID Connect Core, section 8): the same for all apps, or another one for each sector, so that apps cannot find out which
-//! people they have in common.
+//! Public and pairwise subject identifiers (OpenID Connect Core, section 8). Pairwise identifiers differ per sector,
+//! so that apps cannot correlate their users.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
 use super::OAuthError;
-use crate::ask::{Change, Context};
 use crate::fault::Invalid;
+use crate::request::{Change, Context};
 use crate::state::{Client, FormerSubjects, Sub, SubjectSalt, View};
 use crate::uri::sector_host;
 
@@ -54,7 +54,7 @@ pub(crate) fn sector(client: &Client) -> Option<&str> {
 }
 
 /// The change that makes the salt of pairwise identifiers, once the first client needs it.
-pub(crate) fn salt(on: &Context<'_>, client: &Client) -> Result<Option<Change>, Invalid> {
+pub(crate) fn ensure_salt(on: &Context<'_>, client: &Client) -> Result<Option<Change>, Invalid> {
     let is_needed = client.subject_type.as_deref() == Some(TYPES[1]);
     if !is_needed || on.state.get::<SubjectSalt>(SubjectSalt::ID).is_some() {
         return Ok(None);

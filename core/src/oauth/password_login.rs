@@ -1,6 +1,6 @@
-//! Tokens for a user name and a password, without a browser and without an app: for programs that cannot do better. An operator turns it on by
-//! naming the client to which all these tokens belong. Each access token comes with a renewal: a refresh token that works on every node, but only
-//! once, and no longer than the access token.
+//! Issues tokens for a username and password, for programs that cannot use a browser. An operator enables this by
+//! naming the client to which all these tokens belong. Each access token comes with a *renewal*: a single-use refresh
+//! token that works on every node and expires no later than the access token.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -8,31 +8,31 @@ use std::sync::OnceLock;
 use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
-use super::authorize::granted;
+use super::authorize::granted_scopes;
 use super::client::Caller;
+use super::connected_apps::list_app;
 use super::grants::{GrantRequest, SignIn, refresh_token};
-use super::listed::listed;
-use super::sealed::{self, SealedKind, UnsealCache, UnsealFault, Unsealed};
-use super::token::{Issued, signer};
+use super::sealed::{self, DecryptCache, DecryptError, PayloadKind, PendingPayload};
+use super::token::{GrantedTokens, signer};
 use super::{Form, OAuthError};
-use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::login::Session;
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
-    AppProtocol, ClaimTarget, Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS,
-    View,
+    AppProtocol, ClaimTarget, Claims, Client, CutoffSubject, DataKey, EntryValue, GrantId, REDEMPTION_BYTES,
+    TOKEN_CLAIMS, View,
 };
 use crate::time::Wall;
 
-/// Renewals after one log-in.
-const MAX_TURNS: u32 = 1024;
+/// The maximum number of renewals after one sign-in.
+const MAX_RENEWALS: u32 = 1024;
 /// The most bytes of all claims in one token.
 const MAX_CLAIMS_BYTES: usize = 2048;
 /// Claims that only access tokens of this cluster have. A user's claim with such a name is left out of the token.
-const OWN_CLAIMS: [&str; 5] = ["cut", "grant", "person", "origin", "authorization_details"];
+const RESERVED_CLAIMS: [&str; 5] = ["cut", "grant", "person", "origin", "authorization_details"];
 
 /// The user's claims that the caller requires, and those that it wants in the token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub struct ClaimWish {
+pub struct ClaimRequest {
     /// The user must have all claims of at least one of these maps; an empty value accepts any. Without maps, nothing is required.
     #[n(0)]
     pub required: Vec<BTreeMap<String, String>>,
@@ -41,22 +41,22 @@ pub struct ClaimWish {
     pub filter: Vec<String>,
 }
 
-/// Asks for tokens for somebody who logged in a moment ago.
+/// Issues tokens for a user who has just signed in.
 #[derive(Debug)]
 pub struct IssueForLogin {
-    /// Their session.
+    /// The user's new session.
     pub session: Session,
     /// Which claims the user must have, and which go into the token.
-    pub wish: ClaimWish,
+    pub wish: ClaimRequest,
 }
 
-/// Asks for the next tokens.
+/// Exchanges a renewal for new tokens.
 pub struct RenewLogin {
     /// The renewal (single-use refresh token) that came with the last tokens.
     pub renewal: String,
 }
 
-/// The content of a renewal, which is a sealed value.
+/// The encrypted content of a renewal.
 #[derive(Debug, Encode, Decode)]
 struct Renewal {
     #[n(0)]
@@ -67,10 +67,10 @@ struct Renewal {
     #[n(2)]
     sign_in: SignIn,
     #[n(3)]
-    wish: ClaimWish,
-    /// How many renewals went before.
+    claim_request: ClaimRequest,
+    /// The number of earlier renewals.
     #[n(4)]
-    turn: u32,
+    index: u32,
     /// A random id, which distinguishes two renewals at the same step of the rotation.
     #[n(5)]
     #[cbor(with = "minicbor::bytes")]
@@ -80,7 +80,7 @@ struct Renewal {
 }
 
 impl Decision for IssueForLogin {
-    type Value = Issued;
+    type Value = GrantedTokens;
     type Fault = OAuthError;
 
     const NAME: &'static str = "password_login";
@@ -89,10 +89,10 @@ impl Decision for IssueForLogin {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Issued, OAuthError> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let id = client_id(on.state)?;
         let client = client(on, id)?;
-        let sign_in = SignIn::new(on, &self.session, id, granted(on, client, None));
+        let sign_in = SignIn::new(on, &self.session, id, granted_scopes(on, client, None));
         let grant = *on.crypto.bytes();
         let next = Renewal::new(on, grant, id, sign_in, self.wish.clone());
         Ok((issue(on, client, next)?, Vec::new()))
@@ -100,36 +100,41 @@ impl Decision for IssueForLogin {
 }
 
 impl Decision for RenewLogin {
-    type Value = Issued;
+    type Value = GrantedTokens;
     type Fault = OAuthError;
 
     const NAME: &'static str = "renew_login";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Issued, OAuthError> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let invalid = OAuthError::invalid_grant;
         let id = client_id(on.state)?;
         let renewal = Renewal::open(on, &self.renewal)?;
         let renewal = renewal.ok_or_else(|| invalid("the refresh token is invalid or has expired"))?;
-        if renewal.client != id || on.state.has_expired(renewal.expires, on.now.wall) || renewal.turn >= MAX_TURNS {
+        if renewal.client != id || on.state.has_expired(renewal.expires, on.now.wall) || renewal.index >= MAX_RENEWALS
+        {
             return Err(invalid("the refresh token has expired: sign in again").into());
         }
         if let Err(rejection) = on.state.check(&GrantId(renewal.grant), on.now.wall) {
             return Err(invalid("the session has been revoked: sign in again").unless_unavailable(rejection).into());
         }
-        if renewal.has_two_holders(on.state) {
-            let why = invalid("the refresh token was reused, so the session has been revoked: sign in again");
-            return Err(Stop::Punished(why, vec![renewal.end()]));
+        if renewal.is_reused(on.state) {
+            let error = invalid("the refresh token was reused, so the session has been revoked: sign in again");
+            return Err(EarlyExit::Punished(error, vec![renewal.end()]));
         }
         let client = client(on, id)?;
-        let changes = vec![renewal.use_up(), listed(on, id, &renewal.sign_in, false)];
-        let Renewal { grant, sign_in, wish, turn, .. } = renewal;
-        let next = Renewal { turn: turn + 1, ..Renewal::new(on, grant, id, sign_in, wish) };
+        let changes = vec![renewal.mark_used(), list_app(on, id, &renewal.sign_in, false)];
+        let Renewal { grant, sign_in, claim_request, index, .. } = renewal;
+        let next = Renewal { index: index + 1, ..Renewal::new(on, grant, id, sign_in, claim_request) };
         Ok((issue(on, client, next)?, changes))
     }
 }
 
 /// The changes that end the log-in of a renewal, with all its tokens; none if no node of this cluster made it.
-pub(super) fn revoke(on: &Context<'_>, caller: &Caller<'_>, renewal: &str) -> Result<Vec<Change>, Stop<OAuthError>> {
+pub(super) fn revoke(
+    on: &Context<'_>,
+    caller: &Caller<'_>,
+    renewal: &str,
+) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
     match Renewal::open(on, renewal)? {
         None => Ok(Vec::new()),
         Some(renewal) if renewal.client == caller.id => Ok(vec![renewal.end()]),
@@ -139,64 +144,65 @@ pub(super) fn revoke(on: &Context<'_>, caller: &Caller<'_>, renewal: &str) -> Re
 
 impl Renewal {
     /// The first renewal of a log-in.
-    fn new(on: &Context<'_>, grant: [u8; 16], client: &str, sign_in: SignIn, wish: ClaimWish) -> Renewal {
+    fn new(on: &Context<'_>, grant: [u8; 16], client: &str, sign_in: SignIn, claim_request: ClaimRequest) -> Renewal {
         let tag = *on.crypto.bytes();
-        Renewal { grant, client: client.to_owned(), sign_in, wish, turn: 0, tag, expires: Wall(0) }
+        Renewal { grant, client: client.to_owned(), sign_in, claim_request, index: 0, tag, expires: Wall(0) }
     }
 
     /// Opens a renewal; `None` if no node of this cluster made it.
-    fn open(on: &Context<'_>, sealed: &str) -> Result<Option<Renewal>, Stop<OAuthError>> {
-        match sealed::open(on, SealedKind::Login, sealed) {
+    fn open(on: &Context<'_>, sealed: &str) -> Result<Option<Renewal>, EarlyExit<OAuthError>> {
+        match sealed::open(on, PayloadKind::Login, sealed) {
             Ok(renewal) => Ok(Some(renewal)),
-            Err(UnsealFault::Void) => Ok(None),
-            Err(UnsealFault::Missing(thing)) => {
-                let nowhere = OAuthError::invalid_grant("no reachable node has the key to verify the refresh token");
-                Err(Stop::Missing(on.state.newer(thing), nowhere))
+            Err(DecryptError::Invalid) => Ok(None),
+            Err(DecryptError::Missing(key)) => {
+                let error = OAuthError::invalid_grant("no reachable node has the key to verify the refresh token");
+                Err(EarlyExit::Missing(on.state.newer(key), error))
             }
         }
     }
 
-    /// The entry that records which renewal was used in a turn. It merges like the redemptions of a code: two different values mean that the grant
-    /// is over.
-    fn turn(&self, turn: u32) -> GrantId {
+    /// The ID under which the renewal used at this index is recorded. The record merges like a code's redemptions:
+    /// two different values mean that the grant is revoked.
+    fn use_id(&self, index: u32) -> GrantId {
         let hash = Sha256::new()
             .chain_update(b"symbolon renewal\0")
             .chain_update(self.grant)
-            .chain_update(turn.to_be_bytes());
+            .chain_update(index.to_be_bytes());
         let hash = hash.finalize();
         GrantId(std::array::from_fn(|at| hash[at]))
     }
 
-    /// Whether somebody else used this log-in, too: a different renewal of the same turn, here or on another node, or the successor of this one.
-    /// Before its successor is used, the same renewal may come again, since its answer may have been lost.
-    fn has_two_holders(&self, state: &View) -> bool {
-        let used = state.entries.get(&self.turn(self.turn).entry());
+    /// Whether a second party has used this sign-in, on any node: either a different renewal with the same index was
+    /// used, or this one's successor was. Until its successor is used, the same renewal may be presented again,
+    /// because the response may have been lost.
+    fn is_reused(&self, state: &View) -> bool {
+        let used = state.entries.get(&self.use_id(self.index).entry());
         let is_first = used.is_none_or(|tag| tag.bytes() == self.tag);
-        let has_successor = state.is_redeemed(self.turn(self.turn + 1));
-        !is_first || has_successor || (0..self.turn).any(|turn| state.is_over(self.turn(turn)))
+        let has_successor = state.is_redeemed(self.use_id(self.index + 1));
+        !is_first || has_successor || (0..self.index).any(|index| state.is_grant_revoked(self.use_id(index)))
     }
 
     /// Remembers that this renewal was used.
-    fn use_up(&self) -> Change {
-        let (entry, value) = (self.turn(self.turn).entry(), EntryValue::new(&self.tag));
+    fn mark_used(&self) -> Change {
+        let (entry, value) = (self.use_id(self.index).entry(), EntryValue::new(&self.tag));
         Change::Enter {
             entry,
             value,
-            expiry: self.sign_in.ends,
-            owner: Some(Subject::User(&self.sign_in.user).entry()),
+            expiry: self.sign_in.expires,
+            owner: Some(CutoffSubject::User(&self.sign_in.user).entry()),
         }
     }
 
     /// Ends the log-in with all its tokens.
     fn end(&self) -> Change {
-        let (entry, value) = (GrantId(self.grant).entry(), GrantId::over());
-        let expiry = refresh_token::last_token_ends(&self.sign_in);
-        Change::Enter { entry, value, expiry, owner: Some(Subject::User(&self.sign_in.user).entry()) }
+        let (entry, value) = (GrantId(self.grant).entry(), GrantId::revoked_value());
+        let expiry = refresh_token::last_token_expiry(&self.sign_in);
+        Change::Enter { entry, value, expiry, owner: Some(CutoffSubject::User(&self.sign_in.user).entry()) }
     }
 }
 
 /// An access token with the user's claims as they are now, and the renewal that comes with it.
-fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued, Stop<OAuthError>> {
+fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
     if client.binds_tokens() {
         return Err(OAuthError::unauthorized_client(
             "this client requires sender-constrained tokens, so users must sign in with a browser",
@@ -206,39 +212,39 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued,
     let signer = signer(on.state, on.now)?;
     let caller = Caller { id: next.client.as_str().into(), client };
     let form = Form::parse(b"").expect("an empty form is one");
-    let (opened, tag, person) = (&UnsealCache::default(), *on.crypto.bytes(), &OnceLock::new());
+    let (decrypted, tag, user) = (&DecryptCache::default(), *on.crypto.bytes(), &OnceLock::new());
     let request = GrantRequest {
-        presentation: None,
+        client_request: None,
         on,
         caller: &caller,
         form: &form,
-        opened,
+        decrypted,
         signer,
-        bound: None,
+        binding: None,
         tag,
-        person,
+        user,
     };
-    next.sign_in.judge(&request)?;
+    next.sign_in.authorize(&request)?;
     let claims = on.state.claims_of(&next.sign_in.user);
-    if !next.wish.is_met(&claims) {
+    if !next.claim_request.is_met(&claims) {
         return Err(OAuthError::invalid_grant("the user does not have the required claims").into());
     }
     let mut issued = next.sign_in.tokens(&request, GrantId(next.grant), &next.sign_in.scope, None)?;
     issued.id_token = None;
-    issued.more = next.wish.chosen(&claims);
-    issued.more.retain(|name, _| !caller.client.replaces_claim(name, ClaimTarget::AccessToken));
-    if issued.more.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > MAX_CLAIMS_BYTES {
-        let right = "the user's claims exceed 2048 bytes: use filter_claims to select the claims you need";
-        return Err(OAuthError::invalid_request(right).into());
+    issued.extra_claims = next.claim_request.select(&claims);
+    issued.extra_claims.retain(|name, _| !caller.client.replaces_claim(name, ClaimTarget::AccessToken));
+    if issued.extra_claims.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > MAX_CLAIMS_BYTES {
+        let problem = "the user's claims exceed 2048 bytes: use filter_claims to select the claims you need";
+        return Err(OAuthError::invalid_request(problem).into());
     }
-    next.expires = Wall(on.now.wall.0.saturating_add(issued.expires_in() * 1000)).min(next.sign_in.ends);
-    let renewal = Unsealed::signed(on, SealedKind::Login, signer, &next);
+    next.expires = Wall(on.now.wall.0.saturating_add(issued.expires_in() * 1000)).min(next.sign_in.expires);
+    let renewal = PendingPayload::signed(on, PayloadKind::Login, signer, &next);
     let too_long = || OAuthError::invalid_request("required_claims and filter_claims are too long");
     issued.refresh_token = Some(renewal.ok_or_else(too_long)?);
     Ok(issued)
 }
 
-impl ClaimWish {
+impl ClaimRequest {
     fn is_met(&self, claims: &Claims) -> bool {
         let has = |(name, value): (&String, &String)| {
             claims.get(name).is_some_and(|values| value.is_empty() || values.contains(value))
@@ -247,10 +253,10 @@ impl ClaimWish {
     }
 
     /// The claims for the token, each with its values joined by commas.
-    fn chosen(&self, claims: &Claims) -> BTreeMap<String, String> {
-        let is_taken = |name: &str| OWN_CLAIMS.contains(&name) || TOKEN_CLAIMS.contains(&name);
+    fn select(&self, claims: &Claims) -> BTreeMap<String, String> {
+        let is_reserved = |name: &str| RESERVED_CLAIMS.contains(&name) || TOKEN_CLAIMS.contains(&name);
         let is_chosen = |name: &String| self.filter.is_empty() || self.filter.contains(name);
-        let chosen = claims.iter().filter(|(name, _)| is_chosen(name) && !is_taken(name));
+        let chosen = claims.iter().filter(|(name, _)| is_chosen(name) && !is_reserved(name));
         chosen.map(|(name, values)| (name.clone(), values.join(","))).collect()
     }
 }
@@ -261,10 +267,10 @@ fn client_id(state: &View) -> Result<&str, OAuthError> {
     if id.is_empty() { Err(OAuthError::unauthorized_client(off)) } else { Ok(id) }
 }
 
-fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, Stop<OAuthError>> {
+fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, EarlyExit<OAuthError>> {
     let unknown =
         || OAuthError::temporarily_unavailable("the client specified in tokens.password_login does not exist");
-    let missing = || Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), unknown());
+    let missing = || EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), unknown());
     let client = on.state.get::<Client>(id).ok_or_else(missing)?;
     match client.protocol() == AppProtocol::OpenId {
         true => Ok(client),

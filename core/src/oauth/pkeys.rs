@@ -9,8 +9,8 @@ use super::{jwks, jwks_max_age};
 use crate::state::View;
 use crate::time::Wall;
 
-/// The set of [`jwks`] with the member `exp`, a time such as `2026-12-17T21:00:00Z`. Other readers of key sets pass it over (RFC 7517,
-/// section 5). With `only_own`, the keys of other nodes are left out.
+/// Returns [`jwks`] with an additional `exp` member, a time such as `2026-12-17T21:00:00Z`. Other JWK Set parsers
+/// ignore it (RFC 7517, section 5). With `only_own`, the keys of other nodes are omitted.
 pub fn pkeys(view: &View, now: Wall, only_own: bool) -> Value {
     let mut set = jwks(view, now);
     let is_own = |key: &Value| {

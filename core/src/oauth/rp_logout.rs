@@ -1,5 +1,6 @@
-//! RP-initiated logout (OpenID Connect): at once if the app that asks for it has an ID token of this very session, else after the person confirmed
-//! it. Only with an ID token is the browser redirected to the app: else this endpoint would be an open redirector.
+//! OpenID Connect RP-Initiated Logout. The session ends immediately if the app presents an ID token from that
+//! session; otherwise the user must confirm. The browser is redirected only with an ID token, so that this endpoint
+//! is not an open redirector.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -7,12 +8,12 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::authorize::is_same;
+use super::authorize::redirect_matches;
 use super::jws::verify_hint;
-use super::verify::Flaw;
+use super::verify::TokenError;
 use super::{Form, pairwise};
-use crate::ask::{Context, Outcome, Question};
 use crate::login::{OpenSession, Session, SessionFault, session};
+use crate::request::{Context, Outcome, Question};
 use crate::state::{Client, DataKey, MissingData};
 use crate::uri;
 
@@ -27,8 +28,8 @@ pub struct SignOut {
     pub cookie: Option<Zeroizing<String>>,
 }
 
-/// Finds the address for a link back to the app, after a person confirmed their logout. They are not redirected there, since the request had no ID
-/// token of their session.
+/// Finds the URL for a link back to the app after the user has confirmed a logout. The browser is not redirected,
+/// because the request had no ID token from the session.
 pub struct FindLogoutRedirect {
     /// The query of the request.
     pub query: String,
@@ -50,14 +51,14 @@ pub struct RejectedRedirect {
     pub why: String,
 }
 
-/// What happens to the browser.
+/// The next step of a logout request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Leaving {
+pub enum LogoutOutcome {
     /// The session ends, if there is one, and the browser goes back to the app, if its address is known.
     AtOnce(Option<Session>, Option<LogoutRedirect>),
-    /// The person is asked first.
+    /// The user must confirm the logout first.
     Ask(Session),
-    /// This node does not know yet which sessions ended.
+    /// This node is not ready, and may lack session revocations.
     NotYet,
 }
 
@@ -71,24 +72,24 @@ pub struct LogoutRedirect {
 }
 
 /// A verified `id_token_hint`, with the client that it was issued to.
-struct Hint<'a> {
+struct IdTokenHint<'a> {
     id: String,
     client: &'a Client,
     claims: Value,
     redirect: Option<LogoutRedirect>,
 }
 
-/// The `sid` of a session for one app. Each app gets another one, so that two apps cannot find out that they know the same person.
-pub(super) fn session_at(sid: [u8; 16], client: &str) -> String {
+/// Derives a session's `sid` claim for one app. It differs per app, so that apps cannot use it to correlate a user.
+pub(super) fn app_sid(sid: [u8; 16], client: &str) -> String {
     URL_SAFE_NO_PAD.encode(&Sha256::new().chain_update(sid).chain_update(client).finalize()[..16])
 }
 
 impl Question for SignOut {
-    type Answer = Leaving;
+    type Answer = LogoutOutcome;
 
     const NAME: &'static str = "sign_out";
 
-    fn decide(&self, on: &Context<'_>) -> Outcome<Leaving> {
+    fn decide(&self, on: &Context<'_>) -> Outcome<LogoutOutcome> {
         let form = Form::parse(self.query.as_bytes()).unwrap_or_default();
         let (hint, mut wanted) = match hint(on, &form) {
             Ok(hint) => (hint, None),
@@ -98,10 +99,12 @@ impl Question for SignOut {
         let session = match opened {
             None => None,
             Some(Outcome::Done { answer: Err(SessionFault::Void(_)), .. }) => {
-                self.cookie.as_ref().and_then(|cookie| session::unended(on, cookie))
+                self.cookie.as_ref().and_then(|cookie| session::revocable_session(on, cookie))
             }
             Some(Outcome::Done { answer: Ok(session), .. }) => Some(session),
-            Some(Outcome::Done { answer: Err(SessionFault::NotYet), .. }) => return Outcome::answer(Leaving::NotYet),
+            Some(Outcome::Done { answer: Err(SessionFault::NotYet), .. }) => {
+                return Outcome::answer(LogoutOutcome::NotYet);
+            }
             Some(Outcome::Missing(newer, _)) => {
                 wanted = wanted.or(Some(newer));
                 None
@@ -109,9 +112,11 @@ impl Question for SignOut {
             Some(Outcome::Work(work)) => return Outcome::Work(work),
         };
         let answer = match (session, hint) {
-            (Some(session), Some(hint)) if hint.is_of(on, &session) => Leaving::AtOnce(Some(session), hint.redirect),
-            (Some(session), _) => Leaving::Ask(session),
-            (None, hint) => Leaving::AtOnce(None, hint.and_then(|hint| hint.redirect)),
+            (Some(session), Some(hint)) if hint.belongs_to(on, &session) => {
+                LogoutOutcome::AtOnce(Some(session), hint.redirect)
+            }
+            (Some(session), _) => LogoutOutcome::Ask(session),
+            (None, hint) => LogoutOutcome::AtOnce(None, hint.and_then(|hint| hint.redirect)),
         };
         match wanted {
             Some(wanted) => Outcome::Missing(wanted, answer),
@@ -177,7 +182,8 @@ impl LogoutRedirect {
     /// The `post_logout_redirect_uri` of a request, if it matches a registered one by the rules for redirect URIs.
     fn of(client: &Client, form: &Form) -> Option<LogoutRedirect> {
         let named = form.get("post_logout_redirect_uri")?;
-        let is_registered = client.post_logout_redirect_uris.iter().any(|known| is_same(client, known, named));
+        let is_registered =
+            client.post_logout_redirect_uris.iter().any(|known| redirect_matches(client, known, named));
         is_registered
             .then(|| LogoutRedirect { app: client.name.clone(), address: with_state(named, form.get("state")) })
     }
@@ -188,7 +194,7 @@ fn verified_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Valu
     let Some(token) = form.get("id_token_hint") else { return Ok(None) };
     let claims = match verify_hint(on, token) {
         Ok(claims) => claims,
-        Err(Flaw::UnknownKey(kid)) => return Err(on.state.newer(DataKey::TokenKey(kid))),
+        Err(TokenError::UnknownKey(kid)) => return Err(on.state.newer(DataKey::TokenKey(kid))),
         Err(_) => return Ok(None),
     };
     let client = if claims["aud"].is_array() { &claims["azp"] } else { &claims["aud"] };
@@ -197,7 +203,7 @@ fn verified_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Valu
 }
 
 /// The ID token in `id_token_hint`, if this cluster signed it and the request fits it. It counts even when it has expired.
-fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, MissingData> {
+fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<IdTokenHint<'a>>, MissingData> {
     let Some((id, claims)) = verified_claims(on, form)? else { return Ok(None) };
     let newer = || on.state.newer(DataKey::Client(id.clone()));
     let client = on.state.get::<Client>(&id).ok_or_else(newer)?;
@@ -206,7 +212,7 @@ fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, MissingDa
         // The address may have been registered on another node a moment ago.
         Some(_) => Some(LogoutRedirect::of(client, form).ok_or_else(newer)?),
     };
-    Ok(Some(Hint { id, client, claims, redirect }))
+    Ok(Some(IdTokenHint { id, client, claims, redirect }))
 }
 
 fn with_state(address: &str, state: Option<&str>) -> String {
@@ -215,12 +221,12 @@ fn with_state(address: &str, state: Option<&str>) -> String {
     uri::with_query(address, &state)
 }
 
-impl Hint<'_> {
+impl IdTokenHint<'_> {
     /// Whether the token came from this session.
-    fn is_of(&self, on: &Context<'_>, session: &Session) -> bool {
+    fn belongs_to(&self, on: &Context<'_>, session: &Session) -> bool {
         let claim = |name: &str| self.claims.get(name);
         if let Some(sid) = claim("sid") {
-            return sid.as_str() == Some(&session_at(session.sid, &self.id));
+            return sid.as_str() == Some(&app_sid(session.sid, &self.id));
         }
         let sub = pairwise::subject(on.state, &self.id, self.client, &session.user, session.sub).ok();
         let auth_time = claim("auth_time").and_then(Value::as_u64);

@@ -4,10 +4,10 @@
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::client::{Presentation, secret_matches};
-use crate::ask::{Change, Context, Outcome, Question, Work};
+use super::client::{ClientRequest, secret_matches};
 use crate::mutants::{self, Mutant};
-use crate::state::{ClientSecret, ImportedSecret, Member, View};
+use crate::request::{Change, Context, Outcome, Question, Work};
+use crate::state::{ClientSecret, CollectionValue, ImportedSecret, View};
 use crate::time::Wall;
 
 /// Checks a secret against a client's foreign hash, and upgrades the hash if it matches.
@@ -18,7 +18,7 @@ pub struct UpgradeSecret {
 
 impl UpgradeSecret {
     /// The checks that must precede a request: one for each reading of its secret, if only a foreign hash can verify it.
-    pub fn needed_for(request: &Presentation, view: &View, now: Wall) -> Vec<UpgradeSecret> {
+    pub fn needed_for(request: &ClientRequest, view: &View, now: Wall) -> Vec<UpgradeSecret> {
         let any_imported = view.ids(ImportedSecret::COLLECTION, "").next();
         let Some((id, secrets)) = any_imported.and_then(|_| request.secrets()) else { return Vec::new() };
         let is_known = |secret: &Zeroizing<String>| {

@@ -11,9 +11,9 @@ use super::dpop::ProofTarget;
 use super::grants::{ALL, Grant, GrantRequest};
 use super::keycloak::tokens::RefreshEnvelope;
 use super::mcp::authenticate_for_tokens;
-use super::sealed::Unsealed;
-use super::{AccessTokenClaims, Confirmation, OAuthError, Presentation, UnsignedJwt, jwt};
-use crate::ask::{Context, Decided, Decision, Details};
+use super::sealed::PendingPayload;
+use super::{AccessTokenClaims, ClientRequest, Confirmation, OAuthError, UnsignedJwt, jwt};
+use crate::request::{AuditDetails, Context, Decision, DecisionResult};
 use crate::state::{Activity, Client, JwsSigner, Signer, View};
 use crate::time::Now;
 
@@ -22,19 +22,20 @@ const PATH: &str = "/token";
 
 /// A request at the token endpoint.
 #[derive(Debug)]
-pub struct IssueToken(pub Presentation);
+pub struct IssueToken(pub ClientRequest);
 
-/// Tokens that were granted. They are signed and sealed after the decision: once, and on the caller's CPU core.
-pub struct Issued {
+/// The granted tokens. They are signed and encrypted after the decision, so that this happens only once and on the
+/// caller's thread.
+pub struct GrantedTokens {
     /// The claims of the access token, except the claim `person`.
     pub(super) claims: AccessTokenClaims,
-    /// The person of the access token.
-    pub(super) person: Option<Unsealed>,
+    /// The access token's `person` claim, before encryption.
+    pub(super) person: Option<PendingPayload>,
     /// The claims about the user in the access token (`access_token_claims`).
     pub(super) user_claims: Map<String, Value>,
     /// Further claims of the access token.
-    pub(super) more: BTreeMap<String, String>,
-    /// Who signs the access token.
+    pub(super) extra_claims: BTreeMap<String, String>,
+    /// The key that signs the access token.
     pub(super) signer: Signer,
     /// The key that signs instead, if the access token has Keycloak's format.
     pub(super) keycloak_signer: Option<JwsSigner>,
@@ -43,9 +44,9 @@ pub struct Issued {
     pub(super) id_token: Option<UnsignedJwt>,
     /// The `sid` of the ID token, if the client has a back-channel logout URI.
     pub(super) session_state: Option<String>,
-    /// The client, if its ID token or access token has no room for the groups of the person.
+    /// The client's ID, if the user's groups do not fit in its ID token or access token.
     pub(super) lacks_groups: Option<String>,
-    pub(super) refresh_token: Option<Unsealed>,
+    pub(super) refresh_token: Option<PendingPayload>,
     /// The presented refresh token, if it stays valid. The response repeats it unless there is a new one.
     pub(super) kept_refresh_token: Option<Zeroizing<String>>,
     /// The `issued_token_type` (RFC 8693), if the token comes from an exchange.
@@ -98,7 +99,7 @@ pub struct TokenReply {
 }
 
 impl Decision for IssueToken {
-    type Value = Issued;
+    type Value = GrantedTokens;
     type Fault = OAuthError;
 
     const NAME: &'static str = "token";
@@ -107,43 +108,58 @@ impl Decision for IssueToken {
         self.0.audit_name()
     }
 
-    /// Whose token it is.
-    fn details(&self, _before: &View) -> Details {
-        let found = [("user", &self.0.person), ("mcp_server", &self.0.mcp_server)].into_iter();
+    /// Records the user and the MCP server for which the token was requested.
+    fn details(&self, _before: &View) -> AuditDetails {
+        let found = [("user", &self.0.user), ("mcp_server", &self.0.mcp_server)].into_iter();
         found.filter_map(|(name, value)| Some((name.to_owned(), value.get()?.as_str().into()))).collect()
     }
 
-    /// A device that is told to wait was not refused, so the audit trail gets no line about it.
-    fn is_worth_a_line(answer: &Result<Issued, OAuthError>) -> bool {
+    /// Polling for a pending authorization is not a rejection, so it gets no audit entry.
+    fn is_worth_a_line(answer: &Result<GrantedTokens, OAuthError>) -> bool {
         !answer.as_ref().is_err_and(OAuthError::is_pending)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Issued, OAuthError> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let IssueToken(presentation) = self;
         let signer = signer(on.state, on.now)?;
         let caller = authenticate_for_tokens(on, presentation)?;
         let form = &presentation.form;
         let name = form.get("grant_type").ok_or_else(|| OAuthError::invalid_request("grant_type is missing"))?;
-        let grant = Grant::parse(name).ok_or_else(unsupported)?;
+        let grant = Grant::parse(name).ok_or_else(unsupported_grant)?;
         if !caller.client.grants.contains(name) || !(grant.for_public || caller.client.is_confidential()) {
             return Err(OAuthError::unauthorized_client(&format!(
                 "this client is not allowed to use the grant type {name}"
             ))
             .into());
         }
-        let bound = bound(on, presentation, caller.client)?;
-        let Presentation { opened, person, .. } = presentation;
+        let bound = token_binding(on, presentation, caller.client)?;
+        let ClientRequest { decrypted: opened, user: person, .. } = presentation;
         let (tag, bound) = (presentation.tag(on), bound.as_ref());
         let presentation = Some(presentation);
-        (grant.issue)(&GrantRequest { on, caller: &caller, form, opened, signer, bound, tag, person, presentation })
+        (grant.issue)(&GrantRequest {
+            on,
+            caller: &caller,
+            form,
+            decrypted: opened,
+            signer,
+            binding: bound,
+            tag,
+            user: person,
+            client_request: presentation,
+        })
     }
 }
 
-/// What the tokens of this request are bound to: the key of its proof, or else the certificate of its connection, if the client wants that.
-fn bound(on: &Context<'_>, presentation: &Presentation, client: &Client) -> Result<Option<Confirmation>, OAuthError> {
-    let shown = ProofTarget { method: "POST", path: PATH, token: None };
+/// Returns the `cnf` claim for this request's tokens: the key of its DPoP proof or, if the client uses
+/// certificate-bound tokens, its TLS client certificate.
+fn token_binding(
+    on: &Context<'_>,
+    presentation: &ClientRequest,
+    client: &Client,
+) -> Result<Option<Confirmation>, OAuthError> {
+    let target = ProofTarget { method: "POST", path: PATH, token: None };
     if let Some(proof) = &presentation.proof {
-        return Ok(Some(Confirmation { jkt: Some(proof.key(on, &shown)?), certificate: None }));
+        return Ok(Some(Confirmation { jkt: Some(proof.verify(on, &target)?), certificate: None }));
     }
     if client.dpop_bound_access_tokens != Some(true)
         && let Some(certificate) = presentation.certificate.as_ref().filter(|_| client.binds_to_certificate())
@@ -156,11 +172,11 @@ fn bound(on: &Context<'_>, presentation: &Presentation, client: &Client) -> Resu
             let problem = "this client requires certificate-bound tokens: use the endpoints in mtls_endpoint_aliases";
             Err(OAuthError::invalid_request(problem))
         }
-        true => Err(OAuthError::of("invalid_dpop_proof", "this client must send a DPoP proof")),
+        true => Err(OAuthError::with_code("invalid_dpop_proof", "this client must send a DPoP proof")),
     }
 }
 
-fn unsupported() -> OAuthError {
+fn unsupported_grant() -> OAuthError {
     let names: Vec<&str> = ALL.iter().map(|grant| grant.name).collect();
     OAuthError::unsupported_grant_type(&format!("the supported grant types are {}", names.join(", ")))
 }
@@ -177,30 +193,31 @@ pub(super) fn signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
     view.signer.as_ref().ok_or_else(|| OAuthError::temporarily_unavailable("this node has no active signing key yet"))
 }
 
-impl Issued {
+impl GrantedTokens {
     /// The lifetime of the access token in seconds.
     pub(super) fn expires_in(&self) -> u64 {
         self.claims.exp - self.claims.iat
     }
 
-    /// Whether signing takes so long that only a few tokens may be signed at one time.
+    /// Whether signing is expensive enough that the caller must limit its concurrency.
     pub fn is_slow(&self) -> bool {
         self.id_token.as_ref().is_some_and(UnsignedJwt::is_slow)
             || self.keycloak_signer.as_ref().is_some_and(|signer| signer.algorithm.is_slow())
     }
 
-    /// The client whose ID token or access token leaves the groups of the person to userinfo, since they are too many.
+    /// The client's ID, if the user has too many groups for its ID token or access token, so that only userinfo
+    /// returns them.
     pub fn lacks_groups(&self) -> Option<&str> {
         self.lacks_groups.as_deref()
     }
 
-    /// Signs and seals the tokens.
+    /// Signs and encrypts the tokens.
     pub fn sign(self) -> TokenReply {
         let expires_in = self.expires_in();
-        let Issued {
+        let GrantedTokens {
             person,
             user_claims,
-            mut more,
+            extra_claims: mut more,
             signer,
             id_token,
             session_state,
@@ -208,16 +225,17 @@ impl Issued {
             issued_token_type,
             ..
         } = self;
+        // Both maps are flattened into one JSON object, which must not contain a claim twice.
         more.retain(|name, _| !user_claims.contains_key(name));
         let kept = self.kept_refresh_token.map(|token| token.to_string());
-        let claims = AccessTokenClaims { person: person.map(Unsealed::seal), ..self.claims };
+        let claims = AccessTokenClaims { person: person.map(PendingPayload::seal), ..self.claims };
         let all = AllClaims { claims: &claims, user_claims: &user_claims, more: &more };
         let access_token = match self.keycloak_signer {
             Some(signer) => signer.jwt("JWT", &all).sign(),
             None => jwt::sign(jwt::unsigned(&signer.access_header, &all), &*signer.key),
         };
         let (refresh_token, refresh_expires_in) =
-            match (refresh_token.map(Unsealed::seal).or(kept), self.refresh_envelope) {
+            match (refresh_token.map(PendingPayload::seal).or(kept), self.refresh_envelope) {
                 (Some(sealed), Some(envelope)) => {
                     let expires_in = envelope.expires_s.saturating_sub(claims.iat);
                     (Some(envelope.wrap(&sealed, &claims)), Some(expires_in))
@@ -239,7 +257,7 @@ impl Issued {
     }
 }
 
-impl std::fmt::Debug for Issued {
+impl std::fmt::Debug for GrantedTokens {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Issued").field("scope", &self.claims.scope).finish_non_exhaustive()
     }

@@ -1,31 +1,32 @@
-//! Userinfo (OpenID Connect Core, section 5.3): who the person of an access token is, as far as its scopes allow.
+//! The userinfo endpoint (OpenID Connect Core, section 5.3), which returns the claims that an access token's scopes
+//! allow.
 
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use super::claims::ClaimsFor;
-use super::dpop::{BadProof, KeyProof, ProofTarget};
+use super::claims::ClaimSelector;
+use super::dpop::{DpopError, DpopProof, ProofTarget};
 use super::mapping::Mapper;
-use super::person::{AcceptedToken, validate_access_token};
-use super::verify::Proof;
-use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, chosen, signer_for};
-use crate::ask::{Context, Decided, Decision};
+use super::token_user::{AcceptedToken, validate_access_token};
+use super::verify::SignatureCache;
+use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, client_alg, signer_for};
+use crate::request::{Context, Decision, DecisionResult};
 use crate::state::{ClaimTarget, Client};
 
 /// `GET /userinfo` with an access token.
 pub struct UserInfo {
     token: Zeroizing<String>,
-    proof: Proof,
+    proof: SignatureCache,
     method: &'static str,
     /// The DPoP proof, if the request has one.
-    key_proof: Option<KeyProof>,
-    /// The certificate of its connection.
+    key_proof: Option<DpopProof>,
+    /// The connection's TLS client certificate.
     certificate: Option<Arc<ClientCertificate>>,
 }
 
-/// The userinfo response: the claims about a person.
+/// The userinfo response: the claims about a user.
 #[derive(Debug)]
 pub enum UserInfoReply {
     /// As JSON.
@@ -37,10 +38,10 @@ pub enum UserInfoReply {
 /// Why a userinfo request is refused (RFC 6750, section 3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BearerError {
-    /// The token is no good.
+    /// The token is invalid, expired or revoked.
     #[error("the access token is invalid, expired or revoked")]
     InvalidToken,
-    /// The token is bound to a key or a certificate, and the caller did not prove to have it.
+    /// The token is bound to a key or a certificate, and the caller did not prove possession of it.
     #[error("the request's DPoP proof or client certificate is missing or does not match the access token")]
     Unproven,
     /// The token is valid, but lacks the scope `openid`.
@@ -48,7 +49,7 @@ pub enum BearerError {
     InsufficientScope,
     /// The DPoP proof is not valid.
     #[error("{}", OAuthError::from(*.0).description)]
-    BadProof(BadProof),
+    BadProof(DpopError),
     /// This node cannot validate tokens yet.
     #[error("this node is not ready and may lack token revocations")]
     NotYet,
@@ -57,7 +58,13 @@ pub enum BearerError {
 impl UserInfo {
     /// A request with this access token.
     pub fn new(token: String) -> UserInfo {
-        UserInfo { token: token.into(), proof: Proof::default(), method: "GET", key_proof: None, certificate: None }
+        UserInfo {
+            token: token.into(),
+            proof: SignatureCache::default(),
+            method: "GET",
+            key_proof: None,
+            certificate: None,
+        }
     }
 
     /// This request over a connection with this client certificate.
@@ -66,34 +73,38 @@ impl UserInfo {
     }
 
     /// A request with this HTTP method, whose token is bound to a DPoP key.
-    pub fn by_dpop(token: String, method: &'static str, proof: Option<KeyProof>) -> UserInfo {
-        let key_proof = Some(proof.unwrap_or_else(|| KeyProof::new("")));
+    pub fn by_dpop(token: String, method: &'static str, proof: Option<DpopProof>) -> UserInfo {
+        let key_proof = Some(proof.unwrap_or_else(|| DpopProof::new("")));
         UserInfo { method, key_proof, ..UserInfo::new(token) }
     }
 
     /// Checks that the caller has the key or the certificate to which the token is bound: a thief has neither. A token that is not bound to a key
     /// must come as `Bearer`, not as `DPoP`.
-    fn check_key(&self, on: &Context<'_>, claims: &AccessTokenClaims) -> Result<(), BearerError> {
+    fn check_binding(&self, on: &Context<'_>, claims: &AccessTokenClaims) -> Result<(), BearerError> {
         let Confirmation { jkt, certificate } = claims.cnf.clone().unwrap_or_default();
-        let shown = self.certificate.as_ref().map(|certificate| certificate.thumbprint());
-        if certificate.is_some() && certificate.as_deref() != shown {
+        let presented = self.certificate.as_ref().map(|certificate| certificate.thumbprint());
+        if certificate.is_some() && certificate.as_deref() != presented {
             return Err(BearerError::Unproven);
         }
         let Some(proof) = &self.key_proof else {
             return if jkt.is_none() { Ok(()) } else { Err(BearerError::Unproven) };
         };
-        let shown = ProofTarget { method: self.method, path: "/userinfo", token: Some(&self.token) };
-        let key = proof.key(on, &shown).map_err(BearerError::BadProof)?;
+        let presented = ProofTarget { method: self.method, path: "/userinfo", token: Some(&self.token) };
+        let key = proof.verify(on, &presented).map_err(BearerError::BadProof)?;
         if jkt == Some(key) { Ok(()) } else { Err(BearerError::Unproven) }
     }
 
     /// The claims in the form that the client's profile asks for: as JSON, or as a JWT.
-    fn told(on: &Context<'_>, client: &str, mut claims: Map<String, Value>) -> Result<UserInfoReply, BearerError> {
+    fn build_reply(
+        on: &Context<'_>,
+        client: &str,
+        mut claims: Map<String, Value>,
+    ) -> Result<UserInfoReply, BearerError> {
         let profile = on.state.get::<Client>(client);
         let Some(profile) = profile.filter(|client| client.userinfo_signed_response_alg.is_some()) else {
             return Ok(UserInfoReply::Plain(claims.into()));
         };
-        let signer = signer_for(on.state, chosen(profile, &profile.userinfo_signed_response_alg))
+        let signer = signer_for(on.state, client_alg(profile, &profile.userinfo_signed_response_alg))
             .map_err(|_| BearerError::NotYet)?;
         claims.insert("iss".into(), on.state.issuer_for(profile).into_owned().into());
         claims.insert("aud".into(), client.into());
@@ -107,22 +118,25 @@ impl Decision for UserInfo {
 
     const NAME: &'static str = "userinfo";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<UserInfoReply, BearerError> {
-        let AcceptedToken { claims, person } = validate_access_token(on, &self.token, &self.proof)
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<UserInfoReply, BearerError> {
+        let AcceptedToken { claims, user: person } = validate_access_token(on, &self.token, &self.proof)
             .map_err(|fault| fault.stop(BearerError::InvalidToken, BearerError::NotYet))?;
-        self.check_key(on, &claims)?;
+        self.check_binding(on, &claims)?;
         let scopes: Vec<&str> = claims.scope.as_deref().unwrap_or_default().split(' ').collect();
         match person {
             Some(person) if scopes.contains(&"openid") => {
                 let client = on.state.get::<Client>(&claims.client_id);
-                let telling = ClaimsFor { view: on.state, client, scopes: &scopes, named: &person.told };
-                let mut told = match client.and_then(|it| Mapper::of_token(on.state, it, &claims, Some(&person.name)))
-                {
-                    Some(mapper) => mapper.claims(ClaimTarget::Userinfo, &claims.sub, || telling.of(&person.name)),
-                    None => telling.of(&person.name),
-                };
-                told.insert("sub".into(), claims.sub.as_str().into());
-                Ok((UserInfo::told(on, &claims.client_id, told)?, Vec::new()))
+                let source =
+                    ClaimSelector { view: on.state, client, scopes: &scopes, named: &person.userinfo_claims };
+                let mut user_claims =
+                    match client.and_then(|it| Mapper::of_token(on.state, it, &claims, Some(&person.name))) {
+                        Some(mapper) => {
+                            mapper.claims(ClaimTarget::Userinfo, &claims.sub, || source.for_user(&person.name))
+                        }
+                        None => source.for_user(&person.name),
+                    };
+                user_claims.insert("sub".into(), claims.sub.as_str().into());
+                Ok((UserInfo::build_reply(on, &claims.client_id, user_claims)?, Vec::new()))
             }
             _ => Err(BearerError::InsufficientScope.into()),
         }

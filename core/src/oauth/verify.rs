@@ -1,22 +1,22 @@
-//! Verifies access tokens against a view of the state and a clock. Cheap checks come first, so that a bad token causes no signature check and no
-//! question to a peer.
+//! Verifies access tokens against a view of the state and a clock. Cheap checks come first, so that a token that
+//! fails them causes neither a signature check nor a peer lookup.
 
 use std::sync::OnceLock;
 
-use super::jwt::{self, AccessTokenClaims, Unverified};
+use super::jwt::{self, AccessTokenClaims, UnverifiedToken};
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    CredentialKind, EntryId, KeyStage, KnownCutoffs, Rejection, Requirements, Revocable, Subject, Validity, View,
-    enforce,
+    CredentialKind, CutoffSubject, EntryId, KeyStage, KnownCutoffs, Rejection, Requirements, Revocable, Validity,
+    View, enforce,
 };
 use crate::time::Wall;
 
-/// A token that is good.
+/// A valid access token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VerifiedToken {
-    /// What it says.
+    /// The token's claims.
     pub claims: AccessTokenClaims,
-    /// The entry that revokes it.
+    /// The ID of the entry that would revoke the token.
     pub id: EntryId,
     /// When it expires.
     pub expires: Wall,
@@ -24,10 +24,10 @@ pub struct VerifiedToken {
 
 /// Why a token is not valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Flaw {
+pub enum TokenError {
     /// The token does not have the form of this cluster's access tokens.
     Malformed,
-    /// Another issuer's.
+    /// The token names another issuer.
     ForeignIssuer,
     /// The token has expired: by the clock, or because revocations from its time have been purged.
     Expired,
@@ -47,61 +47,62 @@ pub enum Flaw {
     DeletedClient,
 }
 
-/// The result of the signature check, once it was made. It holds in every state, since the id of a key is its hash.
+/// Caches the result of a token's signature check. The result is valid for every view, because a key's ID is its
+/// hash.
 #[derive(Debug, Default)]
-pub struct Proof(OnceLock<bool>);
+pub struct SignatureCache(OnceLock<bool>);
 
 /// Verifies an access token of any node of the cluster. This checks neither the token's user nor whether this node may
 /// validate, so it is not sufficient to grant access.
 ///
 /// # Errors
 /// Why the token is refused.
-pub fn verify(view: &View, token: &str, now: Wall, proof: &Proof) -> Result<VerifiedToken, Flaw> {
-    let presented = Presented::read(token)?;
+pub fn verify(view: &View, token: &str, now: Wall, proof: &SignatureCache) -> Result<VerifiedToken, TokenError> {
+    let presented = PresentedToken::read(token)?;
     presented.judge(view, now, proof)?;
     Ok(VerifiedToken { claims: presented.token.claims, id: presented.id, expires: presented.expires })
 }
 
 /// A parsed access token, which can be validated against several views.
-pub struct Presented<'a> {
-    token: Unverified<'a>,
+pub struct PresentedToken<'a> {
+    token: UnverifiedToken<'a>,
     id: EntryId,
     expires: Wall,
 }
 
-impl<'a> Presented<'a> {
-    /// Reads a token.
+impl<'a> PresentedToken<'a> {
+    /// Parses a token without verifying it.
     ///
     /// # Errors
-    /// [`Flaw::Malformed`].
-    pub fn read(token: &'a str) -> Result<Presented<'a>, Flaw> {
-        let token = jwt::decode(token).ok_or(Flaw::Malformed)?;
-        let id = EntryId::token(jwt::exact(&token.claims.jti).ok_or(Flaw::Malformed)?);
-        Ok(Presented { expires: Wall::from_seconds(token.claims.exp), id, token })
+    /// [`TokenError::Malformed`].
+    pub fn read(token: &'a str) -> Result<PresentedToken<'a>, TokenError> {
+        let token = jwt::decode(token).ok_or(TokenError::Malformed)?;
+        let id = EntryId::token(jwt::decode_exact(&token.claims.jti).ok_or(TokenError::Malformed)?);
+        Ok(PresentedToken { expires: Wall::from_seconds(token.claims.exp), id, token })
     }
 
     /// Validates the token against a view of the state and a clock.
     ///
     /// # Errors
     /// Why the token is refused.
-    pub fn judge(&self, view: &View, now: Wall, proof: &Proof) -> Result<(), Flaw> {
-        let Unverified { kid, claims, signed, algorithm, signature } = &self.token;
+    pub fn judge(&self, view: &View, now: Wall, proof: &SignatureCache) -> Result<(), TokenError> {
+        let UnverifiedToken { kid, claims, signed, algorithm, signature } = &self.token;
         check_claims(view, claims, self.expires, now)?;
 
         if view.key_is_withdrawn(kid) {
-            return Err(Flaw::WithdrawnKey);
+            return Err(TokenError::WithdrawnKey);
         }
-        let key = view.token_keys.get(kid.as_str()).ok_or_else(|| Flaw::UnknownKey(kid.clone()))?;
+        let key = view.token_keys.get(kid.as_str()).ok_or_else(|| TokenError::UnknownKey(kid.clone()))?;
         if is_retired(view, key.published.stage, now) {
-            return Err(Flaw::RetiredKey);
+            return Err(TokenError::RetiredKey);
         }
         let unsigned = mutants::on(Mutant::AlgNoneAccepted) && *signature == [0; 64];
         if !unsigned && !*proof.0.get_or_init(|| key.verify(*algorithm, signed, signature)) {
-            return Err(Flaw::BadSignature);
+            return Err(TokenError::BadSignature);
         }
         view.recorded_validity(self, now).map_err(|rejection| match rejection {
-            Rejection::DeletedApp => Flaw::DeletedClient,
-            _ => Flaw::Revoked,
+            Rejection::DeletedApp => TokenError::DeletedClient,
+            _ => TokenError::Revoked,
         })
     }
 
@@ -110,14 +111,14 @@ impl<'a> Presented<'a> {
         Wall::from_seconds(self.token.claims.iat.max(self.token.claims.nbf.unwrap_or(0)))
     }
 
-    /// The client that the token says it was issued to; nothing of it is verified.
+    /// The token's unverified `client_id` claim.
     pub fn claimed_client(&self) -> &str {
         &self.token.claims.client_id
     }
 }
 
 /// The dependencies that can be read without a wrapping key.
-impl Revocable for Presented<'_> {
+impl Revocable for PresentedToken<'_> {
     const KIND: CredentialKind = CredentialKind::AccessToken;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
@@ -125,8 +126,8 @@ impl Revocable for Presented<'_> {
         let known = cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
         let by_revocations = require
             .not_revoked(self.id)
-            .and(require.cutoffs(&[Subject::Everybody, Subject::Client(client_id)], &known))
-            .and(require.cutoffs(origin.as_deref().map(Subject::Client).as_slice(), &known.of_origin()));
+            .and(require.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(client_id)], &known))
+            .and(require.cutoffs(origin.as_deref().map(CutoffSubject::Client).as_slice(), &known.of_origin()));
         enforce(Mutant::RevocationUnread, by_revocations)?;
         enforce(Mutant::DeletedClientKept, [client_id].into_iter().chain(origin).try_for_each(|id| require.app(id)))
     }
@@ -141,20 +142,20 @@ pub(super) fn is_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
     }
 }
 
-fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wall) -> Result<(), Flaw> {
+fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wall) -> Result<(), TokenError> {
     if *claims.cluster_issuer.as_ref().unwrap_or(&claims.iss) != view.config.issuer
         && !mutants::on(Mutant::IssuerUnchecked)
     {
-        return Err(Flaw::ForeignIssuer);
+        return Err(TokenError::ForeignIssuer);
     }
     let skew = view.config.gossip.max_clock_drift;
     if view.has_expired(expires, if mutants::on(Mutant::ExpiryWithLeeway) { now.before(skew) } else { now }) {
-        return Err(Flaw::Expired);
+        return Err(TokenError::Expired);
     }
     let horizon = if mutants::on(Mutant::SkewForgotten) { now } else { now.after(skew) };
     let begins = claims.iat.max(claims.nbf.unwrap_or(0));
     if Wall::from_seconds(begins) > horizon || begins > claims.exp {
-        return Err(Flaw::NotYetValid);
+        return Err(TokenError::NotYetValid);
     }
     Ok(())
 }

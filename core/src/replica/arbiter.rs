@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use super::ask::OpenQuestion;
-use super::parts::{Freshness, OpenedFrame, Rejected};
+use super::parts::{Freshness, OpenedFrame, RejectedFrame};
+use super::requests::OpenQuestion;
 use super::{CallId, Effect, Endpoint, ExchangeId, Replica};
-use crate::ask::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, Worked};
 use crate::config::CLAIM_TIMEOUT;
 use crate::crdt::NodeId;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
+use crate::request::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, WorkResult};
 use crate::state::{Capability, ClaimStatus, CodeClaim, GrantId, Sub};
 use crate::wire::claim;
 
@@ -20,7 +20,7 @@ const MIN_MEMBERS_FOR_MAJORITY: usize = 3;
 
 impl Replica {
     /// Carries out a question's request, and decides the question again as soon as there is a result.
-    pub(super) fn arbitrate(&mut self, call: CallId, asked: OpenQuestion, request: ArbiterRequest) {
+    pub(super) fn arbitrate(&mut self, call: CallId, pending: OpenQuestion, request: ArbiterRequest) {
         let now = self.clock.tick();
         let reply = match request {
             ArbiterRequest::Choose { user, ttl } => self.choose_arbiter(user, ttl),
@@ -31,12 +31,12 @@ impl Replica {
             }
             ArbiterRequest::Claim { .. } if self.forwarded_claims.is_full() => None,
             ArbiterRequest::Claim { arbiter, claim } => {
-                self.forwarded_claims.insert(call, asked, NodeId(arbiter), claim, now);
+                self.forwarded_claims.insert(call, pending, NodeId(arbiter), claim, now);
                 return self.send_claim(call);
             }
         };
         match reply {
-            Some(reply) => self.resume(call, asked, reply),
+            Some(reply) => self.resume(call, pending, reply),
             None => self.answer(call, Err(Unavailable::Busy), Receipt::default()),
         }
     }
@@ -62,9 +62,9 @@ impl Replica {
         is_large && (reached * 2 > members || mutants::on(Mutant::MinorityUsesMajority))
     }
 
-    fn resume(&mut self, call: CallId, mut asked: OpenQuestion, reply: ArbiterReply) {
-        asked.known.learn(Worked::Arbitrated(reply));
-        self.decide(call, asked);
+    fn resume(&mut self, call: CallId, mut pending: OpenQuestion, reply: ArbiterReply) {
+        pending.known.learn(WorkResult::Arbitrated(reply));
+        self.decide(call, pending);
     }
 
     /// Repeats or gives up the claims that are due.
@@ -76,7 +76,7 @@ impl Replica {
 
     /// Starts the next attempt of a claim. Gives the claim up if no attempt is left or the issuer is not a peer.
     fn send_claim(&mut self, call: CallId) {
-        let exchange = self.gossip.name_exchange();
+        let exchange = self.gossip.next_exchange_id();
         let attempt = self.forwarded_claims.attempt(call, exchange, self.clock.tick());
         let request = attempt.and_then(|(arbiter, claim)| {
             let (frame, _) = self.seal(arbiter, Purpose::Claim, claim::encode(&claim))?;
@@ -99,7 +99,8 @@ impl Replica {
     pub(super) fn answer_claim(&mut self, call: CallId, from: NodeId, packet: &Packet) {
         let is_supported = self.journal.durable().supports(Capability::ISSUER_ARBITER);
         let Some(claim) = claim::decode(&packet.body).ok().filter(|_| is_supported) else {
-            return self.refuse_frame(call, &Rejected { from: Some(from), reason: Reject::Malformed, proven: None });
+            return self
+                .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Malformed, proven: None });
         };
         let status = self.open_codes.claim(&claim, self.clock.tick());
         let frame = self.seal(from, Purpose::ClaimAnswer, claim::encode_answer(&claim, status));
@@ -130,14 +131,14 @@ impl Replica {
         arbiter: NodeId,
         claim: &CodeClaim,
         bytes: &[u8],
-    ) -> Result<Option<ClaimStatus>, Rejected> {
+    ) -> Result<Option<ClaimStatus>, RejectedFrame> {
         let purposes = [Purpose::ClaimAnswer, Purpose::SyncReply];
         let OpenedFrame { from, packet } = self.open(bytes, &purposes, Freshness::Answer)?;
         self.count_in(from, bytes.len());
         if packet.purpose == Purpose::SyncReply {
             return Ok(None);
         }
-        let reject = |reason| Rejected { from: Some(from), reason, proven: None };
+        let reject = |reason| RejectedFrame { from: Some(from), reason, proven: None };
         let (answered, status) = claim::decode_answer(&packet.body).map_err(reject)?;
         if (from, answered) == (arbiter, *claim) { Ok(Some(status)) } else { Err(reject(Reject::Mismatched)) }
     }

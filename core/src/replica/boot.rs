@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::recovered::{Auditor, Loaded, Recovered};
-use super::roster::{Doubt, with_cluster_key};
+use super::recovered::{LoadedState, RecoveredRows, StoreVerifier};
+use super::roster::{ClusterKeyError, with_cluster_key};
 use super::{IdentityKeys, Replica};
 use crate::config::{CUTOFF_TTL, Config, MAX_ADDRESS_BYTES, MAX_ID_BYTES};
 use crate::crdt::{Incarnation, NodeId};
@@ -14,13 +14,13 @@ use crate::mutants::{self, Mutant};
 use crate::state::EntryKind;
 use crate::time::{Now, Wall};
 
-/// Why a replica cannot begin.
+/// Why a replica cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BootError {
     /// The data does not match its own digest. The node must come back empty, and catches up from its peers.
     #[error("the data in the database does not match its digest")]
     Unsound,
-    /// A build with another form of the store wrote the data on disk.
+    /// The database has a format version that this build does not support.
     #[error("the database has format version {found}, but this version of Symbolon reads format version {known}")]
     OtherStore {
         /// The version found.
@@ -41,14 +41,14 @@ pub enum BootError {
     Config(String),
     /// The cluster key of the node's cluster cannot be determined.
     #[error("cannot use the cluster's public key file: {0}")]
-    Belonging(#[from] Doubt),
+    Belonging(#[from] ClusterKeyError),
 }
 
-const TAIL_BITS: u32 = 20;
+const RANDOM_BITS: u32 = 20;
 
 /// The wall time from which an incarnation was derived, or a later one.
 pub(super) fn start_of(incarnation: Incarnation) -> Wall {
-    Wall(incarnation.0 >> TAIL_BITS)
+    Wall(incarnation.0 >> RANDOM_BITS)
 }
 
 /// An incarnation greater than every one that this node, its disk and its peers know, with a random tail so that two clones
@@ -57,10 +57,10 @@ pub(super) fn fresh_incarnation(known: Incarnation, now: Wall, crypto: &Crypto) 
     if mutants::on(Mutant::IncarnationKept) && known.0 > 0 {
         return known;
     }
-    let tail = u64::from(u32::from_be_bytes(*crypto.bytes::<4>())) & ((1 << TAIL_BITS) - 1);
-    const HEAD_MAX: u64 = u64::MAX >> TAIL_BITS;
-    let head = (known.0 >> TAIL_BITS).saturating_add(1).max(now.0).min(HEAD_MAX);
-    Incarnation((head << TAIL_BITS) | tail)
+    let tail = u64::from(u32::from_be_bytes(*crypto.bytes::<4>())) & ((1 << RANDOM_BITS) - 1);
+    const HEAD_MAX: u64 = u64::MAX >> RANDOM_BITS;
+    let head = (known.0 >> RANDOM_BITS).saturating_add(1).max(now.0).min(HEAD_MAX);
+    Incarnation((head << RANDOM_BITS) | tail)
 }
 
 impl Replica {
@@ -72,7 +72,7 @@ impl Replica {
         config: Arc<Config>,
         crypto: Crypto,
         keys: IdentityKeys,
-        recovered: Recovered,
+        recovered: RecoveredRows,
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, super::Effects), BootError> {
@@ -87,25 +87,25 @@ impl Replica {
         sealing: (Arc<dyn Envelope>, Crypto),
         config: Arc<Config>,
         keys: IdentityKeys,
-        recovered: Recovered,
+        recovered: RecoveredRows,
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, super::Effects), BootError> {
-        check(&config)?;
-        let auditor = Auditor::new(sealing.1.clone(), keys.clone());
-        let loaded = recovered.load(EntryKind::known(&config), &auditor)?;
-        if !is_vouched(&loaded, keys.node()) {
+        validate_config(&config)?;
+        let verifier = StoreVerifier::new(sealing.1.clone(), keys.clone());
+        let loaded = recovered.load(EntryKind::known(&config), &verifier)?;
+        if !has_all_marks(&loaded, keys.node()) {
             return Err(BootError::Unsound);
         }
         let config = with_cluster_key(config, &loaded.statements, keys.node(), &sealing.1)?;
-        let put_back = loaded.meta.put_back;
+        let restored = loaded.meta.put_back;
         let mut replica = Replica::assemble(sealing, config, keys, loaded, seed, now);
-        let effects = replica.begin_incarnation(put_back);
+        let effects = replica.begin_incarnation(restored);
         Ok((replica, effects))
     }
 }
 
-pub(super) fn check(config: &Config) -> Result<(), BootError> {
+pub(super) fn validate_config(config: &Config) -> Result<(), BootError> {
     let gossip = &config.gossip;
     if gossip.interval.is_zero() || gossip.round_timeout.is_zero() {
         return Err(BootError::Config("the gossip interval and round timeout must be greater than zero".into()));
@@ -133,7 +133,7 @@ pub(super) fn check(config: &Config) -> Result<(), BootError> {
 }
 
 /// Checks that each vector entry of another node has its signed mark. Without the mark, this node could not pass the entry on.
-fn is_vouched(loaded: &Loaded, own: NodeId) -> bool {
+fn has_all_marks(loaded: &LoadedState, own: NodeId) -> bool {
     let mut others = loaded.cells.vector().iter().filter(|(replica, _)| replica.node != own);
     others.all(|(replica, seq)| loaded.marks.get(&replica).is_some_and(|mark| mark.seq >= seq))
 }

@@ -17,7 +17,7 @@ impl Replica {
     /// A node has caught up when an up-to-date peer has had the same data at some time since the node started, or when
     /// no peer has more to offer. A node with users to import also waits for that import.
     pub(super) fn catch_up(&mut self) {
-        if self.journal.head().is_caught_up || self.journal.number() == 0 || self.is_recovering() {
+        if self.journal.head().is_caught_up || self.journal.view_number() == 0 || self.is_recovering() {
             return;
         }
         let (view, is_supported) = (self.journal.durable(), self.supports_recovery());
@@ -25,7 +25,7 @@ impl Replica {
         let agrees = |peer: &Peer| (peer.has_agreed() || peer.has_synchronized()) && !peer.is_ahead(view);
         let is_source = |peer: &Peer| match self.recovery.awaited_since() {
             Some(_) if is_supported => false,
-            _ => (agrees(peer) && !is_stale(peer)) || peer.has_confirmed(self.clock.woke()),
+            _ => (agrees(peer) && !is_stale(peer)) || peer.has_confirmed(self.clock.started_at()),
         };
         // On a slow link, rounds time out although the transfer makes progress.
         let is_sending = |peer: &Peer| {
@@ -39,7 +39,7 @@ impl Replica {
         if peers().any(is_source) || (peers().all(is_exhausted) && !self.lacks_first_transfer()) {
             self.journal.catch_up(self.clock.now());
             self.advance_recovery();
-            self.judge_readiness();
+            self.update_readiness();
         }
     }
 
@@ -61,7 +61,7 @@ impl Replica {
 
     /// Ends the absence once peers have brought this node up to date.
     pub(super) fn review_absence(&mut self) {
-        if !self.clock.is_doubtful() && !self.is_recovering() && Absence::is_made_up(&self.gossip) {
+        if !self.clock.is_doubtful() && !self.is_recovering() && Absence::has_caught_up(&self.gossip) {
             self.end_absence();
         }
     }
@@ -87,7 +87,11 @@ impl Replica {
     pub(super) fn is_back_from_short_stop(&self) -> bool {
         self.absence.length(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
             && self.journal.head().is_caught_up
-            && !self.gossip.peers.values().any(|peer| peer.is_reachable() || peer.answers() || peer.has_spoken())
+            && !self
+                .gossip
+                .peers
+                .values()
+                .any(|peer| peer.is_reachable() || peer.answers() || peer.has_sent_message())
             && !mutants::on(Mutant::ShortStopWaits)
     }
 

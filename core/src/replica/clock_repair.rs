@@ -6,20 +6,20 @@ use std::time::Duration;
 use super::Replica;
 use super::boot::fresh_incarnation;
 use super::parts::{MAX_ENTRY_AHEAD, is_confirmed};
-use crate::ask::Revocation;
 use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
+use crate::request::Revocation;
 use crate::time::{Now, Wall};
 
 impl Replica {
     /// Sets the time for the current event.
-    pub(super) fn pass_time(&mut self, now: Now) {
-        if self.clock.pass(now, self.max_drift()) {
+    pub(super) fn advance_time(&mut self, now: Now) {
+        if self.clock.advance(now, self.max_drift()) {
             self.gossip.doubt_clock();
             self.gossip.peers.values_mut().for_each(|peer| peer.ask_soon(false, now.tick));
-            self.judge_readiness();
+            self.update_readiness();
         } else if !self.clock.is_doubtful() {
             self.journal.note_reading(now);
         }
@@ -48,7 +48,7 @@ impl Replica {
             return;
         }
         if before != self.clock.doubts() || self.clock.last().wall() > self.journal.head().latest_stamp() {
-            self.continue_after_stamps();
+            self.reset_hybrid_clock();
         }
         if !self.journal.has_failed() {
             self.repair_after_correction();
@@ -60,13 +60,13 @@ impl Replica {
     /// credential that they may have covered is revoked.
     pub(super) fn accept_clock(&mut self) {
         self.clock.accept();
-        self.continue_after_stamps();
+        self.reset_hybrid_clock();
         self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
         if !self.journal.has_failed() && self.is_premature(self.journal.deleted_until()) {
             self.journal.lower_purge_mark(self.purge_horizon());
             self.revoke(Revocation::Everything, self.clock.wall());
         }
-        self.judge_readiness();
+        self.update_readiness();
     }
 
     fn repair_after_correction(&mut self) {
@@ -112,21 +112,21 @@ impl Replica {
         }
     }
 
-    /// Sets the hybrid clock to the greatest timestamp that a right clock can have made. Later ones come from this node's clock before it
-    /// was corrected, or from somebody who signs in this node's name.
-    fn continue_after_stamps(&mut self) {
+    /// Sets the hybrid clock to the greatest timestamp that a correct clock could have produced. Later timestamps
+    /// come from this node's clock before its correction, or from an impersonator.
+    fn reset_hybrid_clock(&mut self) {
         self.journal.note_reading(self.clock.now());
         let until = self.journal.head().latest_stamp();
         let stamps = self.journal.head().cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.hlc);
         let latest = stamps.filter(|stamp| stamp.wall() <= until).max();
-        self.clock.go_on_after(latest.unwrap_or_default());
+        self.clock.reset_to(latest.unwrap_or_default());
     }
 
     /// Recomputes the boot time if the clock was ahead at boot, because frames sent before that time are rejected. Peers must
     /// confirm the clock first: one that is behind would admit replays of frames from before the boot. An error within
     /// `max_clock_drift` passes by itself.
     fn correct_boot_time(&mut self) {
-        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.woke()));
+        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.started_at()));
         let head = self.journal.head();
         if booted.after(head.config.gossip.max_clock_drift) >= head.booted || mutants::on(Mutant::BootTimeUncorrected)
         {

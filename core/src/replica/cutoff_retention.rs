@@ -9,7 +9,7 @@ use crate::config::CUTOFF_TTL;
 use crate::crdt::{Entry, Hlc, NodeId};
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR, Names};
+use crate::state::{CutoffVector, EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR};
 use crate::time::Wall;
 
 fn all_cutoffs() -> RangeInclusive<EntryId> {
@@ -70,11 +70,11 @@ impl Replica {
         }
     }
 
-    fn extend_cutoffs(&mut self, new_expiry: impl Fn(Names, Wall) -> Option<Wall>) {
+    fn extend_cutoffs(&mut self, new_expiry: impl Fn(CutoffVector, Wall) -> Option<Wall>) {
         let entries = self.journal.head().entries.clone();
         for (id, expiry) in entries.range(all_cutoffs()) {
             let Some(value) = entries.get(id) else { continue };
-            if let Some(expiry) = Names::read(value).and_then(|names| new_expiry(names, expiry)) {
+            if let Some(expiry) = CutoffVector::read(value).and_then(|names| new_expiry(names, expiry)) {
                 self.journal.add_entry(expiry, *id, value.clone(), true);
             }
         }

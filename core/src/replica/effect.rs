@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::ask::{AnyAnswer, Receipt, Unavailable, Work};
 use crate::fault::Reject;
 use crate::gossip::Stats;
 use crate::replica::{CallId, Destination, ExchangeId, Fact, WriteId};
+use crate::request::{AnyAnswer, Receipt, Unavailable, Work};
 use crate::state::View;
 
 /// A request of the replica to its environment.

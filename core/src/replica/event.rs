@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::ask::{Actor, AnyQuestion, Worked, WriteConcern};
 use crate::config::Config;
 use crate::crdt::NodeId;
 use crate::gossip::ExchangeId;
+use crate::request::{Actor, AnyQuestion, WorkResult, WriteConcern};
 
 /// Names a caller's question until its answer; unique among the open ones, chosen by the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -64,7 +64,7 @@ pub enum Event {
         /// The question that the slow work was done for.
         call: CallId,
         /// The result; `None` if too much was waiting, and the work was not begun.
-        outcome: Option<Worked>,
+        outcome: Option<WorkResult>,
     },
     /// Somebody asks what gossip counted.
     Report {

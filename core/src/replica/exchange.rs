@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use super::parts::{Freshness, Held, OpenedFrame, Rejected};
+use super::parts::{DeferredEffect, Freshness, OpenedFrame, RejectedFrame};
 use super::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::Purpose;
 use crate::fault::Reject;
-use crate::gossip::{BrokenOff, Comparison, Incoming, Local, Peer, Sent};
+use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
 use crate::mutants::{self, Mutant};
 use crate::state::{Capability, NodeRecord};
 use crate::time::{Tick, Wall};
@@ -16,19 +16,19 @@ use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 
 impl Replica {
     /// Handles a frame from a peer: a round, a request for wrapping keys, or the claim of a code.
-    pub(super) fn frame(&mut self, call: CallId, bytes: &[u8]) {
+    pub(super) fn on_frame(&mut self, call: CallId, bytes: &[u8]) {
         // An incarnation takes part in gossip only once its number is durable.
         if !self.speaks() {
             self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
             return;
         }
         if self.journal.is_full() {
-            return self.refuse_frame(call, &Rejected { from: None, reason: Reject::Busy, proven: None });
+            return self.refuse_frame(call, &RejectedFrame { from: None, reason: Reject::Busy, proven: None });
         }
         let opened = match self.open(bytes, &[Purpose::Sync, Purpose::WrappingKey, Purpose::Claim], Freshness::Clock)
         {
             Ok(opened) => opened,
-            Err(rejected) if rejected.reason == Reject::UnknownSender && self.answer_outsider(call, bytes) => {
+            Err(rejected) if rejected.reason == Reject::UnknownSender && self.answer_former_member(call, bytes) => {
                 return self.count_reject(&rejected);
             }
             Err(rejected) => return self.refuse_frame(call, &rejected),
@@ -37,7 +37,7 @@ impl Replica {
         let OpenedFrame { from, packet } = opened;
         if packet.purpose != Purpose::Sync && self.is_outdated(from, &[]) {
             return self
-                .refuse_frame(call, &Rejected { from: Some(from), reason: Reject::NotAdmitted, proven: None });
+                .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::NotAdmitted, proven: None });
         }
         if packet.purpose != Purpose::Sync && self.recovery.is_verifying_members() {
             return self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
@@ -45,38 +45,38 @@ impl Replica {
         if packet.purpose == Purpose::Claim {
             return self.answer_claim(call, from, &packet);
         }
-        if self.gossip.peers.get(&from).is_some_and(Peer::asks_too_much) {
-            // The others need the room.
-            return self.refuse_frame(call, &Rejected { from: Some(from), reason: Reject::Busy, proven: None });
+        if self.gossip.peers.get(&from).is_some_and(Peer::has_too_many_requests) {
+            // One peer must not use up the capacity that the others need.
+            return self.refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Busy, proven: None });
         }
         if packet.purpose == Purpose::WrappingKey {
-            return self.answer_wrapping_question(call, from, &packet);
+            return self.on_wrapping_key_request(call, from, &packet);
         }
         let nonce = packet.nonce;
-        let taken = match message::decode(&packet.body) {
+        let result = match message::decode(&packet.body) {
             Ok(Body::Message(message)) if message.is_membership_only || self.recovery.is_verifying_members() => {
                 return self.answer_with_membership(call, from, nonce, *message);
             }
-            Ok(Body::Message(message)) => self.take_round(from, Incarnation(packet.incarnation), *message),
+            Ok(Body::Message(message)) => self.process_round(from, Incarnation(packet.incarnation), *message),
             Ok(Body::Refusal(_)) => Err(Reject::Mismatched),
             Err(reason) => Err(reason),
         };
-        match taken {
+        match result {
             Ok(comparison) => {
                 if let Some(peer) = self.gossip.peers.get_mut(&from) {
                     peer.note_question();
                 }
-                self.journal.hold(Held::RoundReply { call, peer: from, nonce, comparison });
-                self.judge_readiness();
+                self.journal.defer(DeferredEffect::RoundReply { call, peer: from, nonce, comparison });
+                self.update_readiness();
             }
-            Err(reason) => self.refuse_frame(call, &Rejected { from: Some(from), reason, proven: Some(nonce) }),
+            Err(reason) => self.refuse_frame(call, &RejectedFrame { from: Some(from), reason, proven: Some(nonce) }),
         }
     }
 
-    /// A peer answered.
-    pub(super) fn returned(&mut self, exchange: ExchangeId, bytes: &[u8]) {
+    /// Handles a peer's reply.
+    pub(super) fn on_reply(&mut self, exchange: ExchangeId, bytes: &[u8]) {
         if self.wrapping.owns(exchange) {
-            return self.wrapping_keys_returned(exchange, bytes);
+            return self.on_wrapping_key_reply(exchange, bytes);
         }
         if self.end_claim_attempt(exchange, Some(bytes)) {
             return;
@@ -84,7 +84,7 @@ impl Replica {
         let Some((peer, nonce, sent)) = self.gossip.replied(exchange) else {
             return; // The reply arrived after its round had timed out.
         };
-        if let Err(rejected) = self.take_reply(exchange, peer, nonce, sent, bytes) {
+        if let Err(rejected) = self.process_reply(exchange, peer, nonce, sent, bytes) {
             self.count_reject(&rejected);
             self.round_failed(peer, None);
             if let Some(peer) = self.gossip.peers.get_mut(&peer) {
@@ -93,30 +93,30 @@ impl Replica {
         }
     }
 
-    fn take_reply(
+    fn process_reply(
         &mut self,
         exchange: ExchangeId,
         peer: NodeId,
         nonce: Nonce,
         sent: Tick,
         bytes: &[u8],
-    ) -> Result<(), Rejected> {
+    ) -> Result<(), RejectedFrame> {
         let OpenedFrame { from, packet } = self.open(bytes, &[Purpose::SyncReply], Freshness::Answer)?;
-        let proven = |reason| Rejected { from: Some(from), reason, proven: Some(packet.nonce) };
+        let proven = |reason| RejectedFrame { from: Some(from), reason, proven: Some(packet.nonce) };
         let body = message::decode(&packet.body).map_err(proven)?;
         let answers = match &body {
             Body::Message(message) => message.answers,
             Body::Refusal(refusal) => Some(refusal.answers),
         };
         if from != peer || answers != Some(nonce) {
-            return Err(Rejected { from: Some(from), reason: Reject::Mismatched, proven: None });
+            return Err(RejectedFrame { from: Some(from), reason: Reject::Mismatched, proven: None });
         }
         self.count_in(peer, bytes.len());
         self.note_clock(peer, packet.sent);
         let drifts = self.drifts(packet.sent, sent);
         let message = match body {
             Body::Refusal(refusal) => {
-                self.refused(peer, drifts, refusal);
+                self.on_refusal(peer, drifts, refusal);
                 return Ok(());
             }
             Body::Message(message) => *message,
@@ -128,31 +128,31 @@ impl Replica {
             return Err(proven(Reject::ClockDrift));
         }
         if message.is_membership_only || self.recovery.is_verifying_members() {
-            self.gossip.arrived(peer, exchange, self.clock.tick());
+            self.gossip.complete_round(peer, exchange, self.clock.tick());
             self.note_success(peer);
-            self.take_membership(peer, message);
+            self.merge_membership(peer, message);
             return Ok(());
         }
-        let comparison = self.take_round(peer, Incarnation(packet.incarnation), message).map_err(proven)?;
-        self.journal.hold(Held::RoundEnd { peer, exchange, comparison });
-        self.judge_readiness();
+        let comparison = self.process_round(peer, Incarnation(packet.incarnation), message).map_err(proven)?;
+        self.journal.defer(DeferredEffect::RoundEnd { peer, exchange, comparison });
+        self.update_readiness();
         Ok(())
     }
 
     /// Returns true if the sender's clock differs too much from ours. The reply must have been made between our request
     /// and now.
-    fn drifts(&self, made: Wall, asked: Tick) -> bool {
+    fn drifts(&self, replied_at: Wall, requested_at: Tick) -> bool {
         let budget = self.journal.durable().config.gossip.max_clock_drift;
-        let earliest = self.clock.wall().before(self.clock.tick().since(asked)).before(budget);
-        made < earliest || made > self.clock.wall().after(budget)
+        let earliest = self.clock.wall().before(self.clock.tick().since(requested_at)).before(budget);
+        replied_at < earliest || replied_at > self.clock.wall().after(budget)
     }
 
     pub(super) fn exchange_failed(&mut self, exchange: ExchangeId, reason: Option<Reject>) {
         if self.wrapping.owns(exchange) {
-            self.wrapping_fetch_broke_off(exchange);
+            self.abort_wrapping_fetch(exchange);
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
             self.round_failed(peer, reason);
-            self.judge_readiness();
+            self.update_readiness();
         } else {
             self.end_claim_attempt(exchange, None);
         }
@@ -163,40 +163,45 @@ impl Replica {
         self.gossip.failed(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
         self.note_failure(peer, reason);
-        self.questions.note_lost(peer, self.awaits_changes_of(peer));
+        self.questions.note_round_failed(peer, self.awaits_changes_of(peer));
     }
 
     /// Processes one half of a round. All of it is checked before any of it is merged. The next message to the peer waits
     /// until the merged data is durable.
-    fn take_round(&mut self, from: NodeId, incarnation: Incarnation, message: Message) -> Result<Comparison, Reject> {
+    fn process_round(
+        &mut self,
+        from: NodeId,
+        incarnation: Incarnation,
+        message: Message,
+    ) -> Result<PeerDigests, Reject> {
         let own = self.journal.durable().identity.incarnation;
-        let records = self.judge_records(&message.records)?;
+        let records = self.verify_records(&message.records)?;
         if self.is_outdated(from, &records) {
             // The peer's own record is kept, so that the alarm can name it.
-            self.take_records(from, records.into_iter().filter(|record| record.node == from).collect());
+            self.merge_records(from, records.into_iter().filter(|record| record.node == from).collect());
             return Err(Reject::NotAdmitted);
         }
         let peer = self.gossip.peers.get_mut(&from).ok_or(Reject::NotAdmitted)?;
-        let heard = peer.receive(Incoming { incarnation, own, message, now: self.clock.tick() });
-        self.note_broken_off(from);
-        let heard = heard?;
-        let complete = heard.complete.map(|complete| self.judge_delta(complete, &records)).transpose()?;
+        let received = peer.receive(IncomingMessage { incarnation, own, message, now: self.clock.tick() });
+        self.log_aborted_delta(from);
+        let received = received?;
+        let complete = received.complete.map(|complete| self.verify_delta(complete, &records)).transpose()?;
         if let Some(None) = complete {
             self.note(Fact::PutOff { from });
         }
-        self.take_records(from, records);
+        self.merge_records(from, records);
         if self.journal.head().supports(Capability::AUDIT_LOG) {
-            heard.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
+            received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
         }
         self.purge_cutoffs_with(from);
-        self.take_arrivals(from, heard.arrivals);
+        self.merge_entries(from, received.arrivals);
         if let Some(complete) = complete.flatten() {
-            self.take_delta(from, complete)?;
+            self.merge_delta(from, complete)?;
             if self.recovery.awaited_since().is_some() {
                 self.record_imports();
             }
         }
-        Ok(heard.after)
+        Ok(received.after)
     }
 
     /// Whether a peer lacks a capability that is in use, according to the newest of its stored and `received` records.
@@ -208,15 +213,15 @@ impl Replica {
     }
 
     /// Reports a delta that was given up before it was complete.
-    pub(super) fn note_broken_off(&mut self, from: NodeId) {
+    pub(super) fn log_aborted_delta(&mut self, from: NodeId) {
         let broken_off = self.gossip.peers.get_mut(&from).and_then(|peer| peer.take_broken_off());
-        if let Some(BrokenOff { parts, begun }) = broken_off {
+        if let Some(AbortedTransfer { parts, begun }) = broken_off {
             self.note(Fact::BrokenOff { from, parts, after_ms: self.clock.tick().since(begun).as_millis() as u64 });
         }
     }
 
     /// Handles a signed refusal from a peer.
-    fn refused(&mut self, from: NodeId, drifts: bool, refusal: FrameRefusal) {
+    fn on_refusal(&mut self, from: NodeId, drifts: bool, refusal: FrameRefusal) {
         self.round_failed(from, Some(refusal.reason));
         // Only a reply can prove that the clocks differ: a request may have been delayed on its way.
         match (self.gossip.peers.get_mut(&from), self.clock.tick()) {
@@ -231,16 +236,16 @@ impl Replica {
             _ => {}
         }
         if let (Reject::Superseded, Some((raw, signature))) = (refusal.reason, refusal.record) {
-            self.meet_evidence(from, &raw, signature);
+            self.check_superseding_record(from, &raw, signature);
         }
         if refusal.reason == Reject::Superseded {
             self.retry_incarnation();
         }
-        self.judge_readiness();
+        self.update_readiness();
     }
 
     /// Replies to a peer's half of a round, which is merged and durable now.
-    pub(super) fn reply_round(&mut self, call: CallId, node: NodeId, nonce: Nonce, comparison: &Comparison) {
+    pub(super) fn reply_round(&mut self, call: CallId, node: NodeId, nonce: Nonce, comparison: &PeerDigests) {
         if let Some(peer) = self.gossip.peers.get_mut(&node) {
             peer.note_answer();
         }
@@ -252,7 +257,7 @@ impl Replica {
             Some(Message { answers: Some(nonce), is_absent: replica.is_absent(), ..message })
         });
         self.after_comparison(node);
-        if self.questions.awaits_holders() {
+        if self.questions.awaits_acks() {
             // The peer confirms the data in this reply only in its next message, so a round with it is opened soon.
             self.gossip.push_within(self.journal.durable().config.gossip.debounce, self.clock.tick());
         }
@@ -266,8 +271,8 @@ impl Replica {
 
     /// Ends a round that this replica opened, after the reply is merged and durable. If something is left to send, another
     /// round follows.
-    pub(super) fn end_round(&mut self, node: NodeId, exchange: ExchangeId, comparison: &Comparison) {
-        let Some(flight) = self.gossip.arrived(node, exchange, self.clock.tick()) else {
+    pub(super) fn end_round(&mut self, node: NodeId, exchange: ExchangeId, comparison: &PeerDigests) {
+        let Some(flight) = self.gossip.complete_round(node, exchange, self.clock.tick()) else {
             return;
         };
         self.gossip.stats.last_round_at = Some(self.clock.wall());
@@ -275,17 +280,17 @@ impl Replica {
         // In a large cluster, authors cannot push their changes to all nodes, so every node passes on what it learned. And
         // recovered keys sign only once a peer has agreed on all records.
         let eager = self.gossip.relays() || !self.signing.is_settled();
-        let has_told_all = self.with_local(|replica, local| {
+        let is_complete = self.with_local(|replica, local| {
             let peer = replica.gossip.peers.get_mut(&node)?;
             peer.compare(local, comparison);
-            peer.urgent |= peer.goes_on(&flight, local.view, local.record_digest, eager);
-            Some(peer.has_told_all(local.view) || mutants::on(Mutant::PartCountsAsAnswer))
+            peer.urgent |= peer.needs_another_round(&flight, local.view, local.record_digest, eager);
+            Some(peer.has_sent_all(local.view) || mutants::on(Mutant::PartCountsAsAnswer))
         });
         self.after_comparison(node);
-        if has_told_all == Some(true) {
-            self.questions.note_told(node, flight.sent);
+        if is_complete == Some(true) {
+            self.questions.note_synced(node, flight.sent);
         }
-        self.judge_readiness();
+        self.update_readiness();
     }
 
     fn after_comparison(&mut self, node: NodeId) {
@@ -304,15 +309,15 @@ impl Replica {
     }
 
     /// Opens the rounds that are due.
-    pub(super) fn speak(&mut self) {
-        if !self.speaks() || self.gossip.rests(self.clock.tick()) {
+    pub(super) fn open_due_rounds(&mut self) {
+        if !self.speaks() || self.gossip.is_idle(self.clock.tick()) {
             return;
         }
         for node in self.gossip.overdue(self.clock.tick()) {
             self.round_failed(node, None);
         }
         let view = self.journal.durable().clone();
-        let awaited = self.questions.awaits_holders();
+        let awaited = self.questions.awaits_acks();
         for node in self.gossip.due(&view, self.journal.record_digest(), awaited, self.clock.tick()) {
             self.open_round(node);
         }
@@ -323,7 +328,7 @@ impl Replica {
             return; // The peer's pin is not durable yet. No request is sent, so no round has failed.
         }
         let half = match self.recovery.is_verifying_members() {
-            true => Some((self.membership_message(None), Sent::default())),
+            true => Some((self.membership_message(None), SentSummary::default())),
             false => {
                 self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local)))
             }
@@ -331,12 +336,12 @@ impl Replica {
         let Some((message, carries)) = half else {
             return;
         };
-        let held = self.journal.durable().clone();
+        let durable = self.journal.durable().clone();
         let sealed = self.seal_message(node, Purpose::Sync, &Message { is_absent: self.is_absent(), ..message });
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
             return self.round_failed(node, None);
         };
-        let exchange = self.gossip.depart(node, carries, nonce, &held, self.clock.tick());
+        let exchange = self.gossip.start_round(node, carries, nonce, &durable, self.clock.tick());
         self.count_out(node, frame.len());
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
     }
@@ -350,11 +355,14 @@ impl Replica {
     }
 
     /// Calls `act` with the durable state, as rounds describe it.
-    pub(super) fn with_local<T>(&mut self, act: impl FnOnce(&mut Replica, &Local<'_>) -> Option<T>) -> Option<T> {
+    pub(super) fn with_local<T>(
+        &mut self,
+        act: impl FnOnce(&mut Replica, &LocalState<'_>) -> Option<T>,
+    ) -> Option<T> {
         let view = self.journal.durable().clone();
         let marks = self.journal.marks();
-        let local = Local {
-            number: self.journal.number(),
+        let local = LocalState {
+            number: self.journal.view_number(),
             record_digest: self.journal.record_digest(),
             expiring: self.journal.expiring_digest(),
             kinds: view.entry_kinds(),

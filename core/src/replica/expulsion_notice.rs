@@ -11,10 +11,10 @@ use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryKind, PinnedPeer, StatementKind};
-use crate::wire::message::{self, Arrival, Message, Nonce};
+use crate::wire::message::{self, Message, Nonce, WireEntry};
 
 /// A node that was expelled, and is notified once the expulsion is durable here.
-pub(super) struct Parting {
+pub(super) struct ExpelledPeer {
     pub peer: Arc<PinnedPeer>,
     pub to: Destination,
 }
@@ -23,29 +23,30 @@ impl Replica {
     /// Notifies a node that the cluster key expelled it, without waiting for a request. Nodes that lost their
     /// membership only because the member that invited them was expelled are notified when they ask, since another
     /// member may already have vouched for them again. A node that is no member itself notifies nobody.
-    pub(super) fn say_last_word(&mut self, Parting { peer, to }: Parting) {
-        if !self.journal.durable().roster.is_out(to.node) || !self.speaks() || mutants::on(Mutant::LastWordUnsaid) {
+    pub(super) fn notify_expelled(&mut self, ExpelledPeer { peer, to }: ExpelledPeer) {
+        if !self.journal.durable().roster.is_removed(to.node) || !self.speaks() || mutants::on(Mutant::LastWordUnsaid)
+        {
             return;
         }
         let record = self.journal.durable().nodes.get(&peer.node);
         let kem_key = record.map_or(&peer.kem_key, |record| &record.kem_key).clone();
         if let Some(frame) = self.expulsion_notice(to.node, &kem_key, Purpose::Sync, None) {
-            let exchange = self.gossip.name_exchange();
+            let exchange = self.gossip.next_exchange_id();
             self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
         }
     }
 
     /// Answers a frame of a former member with the reason for its exclusion. Returns false if the sender must be
     /// refused like any unknown sender. That includes a node that was notified a moment ago.
-    pub(super) fn answer_outsider(&mut self, call: CallId, bytes: &[u8]) -> bool {
+    pub(super) fn answer_former_member(&mut self, call: CallId, bytes: &[u8]) -> bool {
         let (now, heartbeat) = (self.clock.tick(), self.journal.durable().config.gossip.heartbeat);
-        self.members.forget_told(heartbeat, now);
-        let (view, was_told) = (self.journal.durable(), |node| self.members.was_told(node));
-        let opened = self.frames.open_of_outsider(bytes, view, was_told, self.clock.wall());
+        self.members.expire_notified(heartbeat, now);
+        let (view, was_notified) = (self.journal.durable(), |node| self.members.was_notified(node));
+        let opened = self.frames.open_from_former_member(bytes, view, was_notified, self.clock.wall());
         let Some((record, packet)) = opened else { return false };
         let frame = self.expulsion_notice(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
         let Some(frame) = frame.filter(|_| !mutants::on(Mutant::LastWordUnsaid)) else { return false };
-        self.members.note_told(record.node, now);
+        self.members.note_notified(record.node, now);
         self.out.push(Effect::Reply { call, outcome: Ok(frame) });
         true
     }
@@ -58,7 +59,7 @@ impl Replica {
         purpose: Purpose,
         answers: Option<Nonce>,
     ) -> Option<Vec<u8>> {
-        let arrivals = self.said_against(to);
+        let arrivals = self.expulsion_statements(to);
         if arrivals.is_empty() {
             return None;
         }
@@ -70,30 +71,33 @@ impl Replica {
 
     /// All statements of the cluster key, if they are the reason why `node` is no longer a member. A part of them could make the receiver
     /// believe that other nodes are excluded too.
-    fn said_against(&self, node: NodeId) -> Vec<Arrival> {
+    fn expulsion_statements(&self, node: NodeId) -> Vec<WireEntry> {
         let (roster, entries) = (&self.journal.durable().roster, &self.journal.durable().entries);
-        if !roster.is_member(self.journal.durable().identity.node) || !self.is_put_out(node) {
+        if !roster.is_member(self.journal.durable().identity.node) || !self.is_expelled(node) {
             return Vec::new();
         }
-        let arrivals = roster.by_key().filter_map(|(_, said)| {
-            let (id, value) = said.entry();
-            Some(Arrival { kind: id.kind, id: id.id, expiry: entries.expiry(&id)?, value })
+        let arrivals = roster.by_key().filter_map(|(_, statement)| {
+            let (id, value) = statement.entry();
+            Some(WireEntry { kind: id.kind, id: id.id, expiry: entries.expiry(&id)?, value })
         });
         arrivals.take(MAX_ARRIVALS_PER_FRAME).collect()
     }
 
     /// Returns true if the cluster key expelled `node`, or a node through which it became a member.
-    fn is_put_out(&self, node: NodeId) -> bool {
+    fn is_expelled(&self, node: NodeId) -> bool {
         let roster = &self.journal.durable().roster;
         let Some(key) = roster.key().filter(|_| !roster.is_member(node)) else { return false };
         let (mut known, mut next) = (BTreeSet::from([node]), vec![node]);
         while let Some(subject) = next.pop() {
-            if roster.is_out(subject) && !roster.has_left(subject) {
+            if roster.is_removed(subject) && !roster.has_left(subject) {
                 return true;
             }
-            let brought =
-                roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == subject);
-            next.extend(brought.filter_map(|said| said.author(key)).filter(|author| known.insert(*author)));
+            let admissions = roster
+                .statements()
+                .filter(|statement| statement.word == StatementKind::Admit && statement.subject() == subject);
+            next.extend(
+                admissions.filter_map(|statement| statement.author(key)).filter(|author| known.insert(*author)),
+            );
         }
         false
     }

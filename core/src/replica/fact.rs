@@ -5,11 +5,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::recording;
-use crate::ask::Actor;
 use crate::crdt::{Incarnation, NodeId};
 use crate::fault::Reject;
 use crate::login::CredentialNotice;
-use crate::state::Unconfirmed;
+use crate::request::Actor;
+use crate::state::RecoveryMark;
 use crate::time::Wall;
 
 /// Something that happened and is worth reporting. Recordings keep it without the people and things that it concerned.
@@ -26,7 +26,7 @@ pub enum Fact {
     /// A caller changed replicated state.
     Changed {
         /// By whom.
-        #[serde(skip, default = "recording::unnamed")]
+        #[serde(skip, default = "recording::anonymous_actor")]
         actor: Actor,
         /// The request's name.
         request: &'static str,
@@ -168,7 +168,7 @@ pub enum Fact {
     /// The replica started with a database that is marked as unconfirmed.
     Unconfirmed {
         /// Why it is marked.
-        cause: Unconfirmed,
+        cause: RecoveryMark,
         /// True if the node has no peer that could confirm it.
         is_alone: bool,
     },

@@ -1,7 +1,7 @@
-//! Frames of peers as the replica sees them: it knows the peers' incarnations and clocks, counts what was refused, and signs refusals on which
-//! a peer has to act.
+//! Connects frame encryption to the replica's state: checks peers' incarnations, records their clock offsets, counts
+//! rejected frames, and signs the refusals on which a peer must act.
 
-use super::parts::{Freshness, OpenedFrame, Outbound, Rejected};
+use super::parts::{Freshness, OpenedFrame, Outbound, RejectedFrame};
 use super::{CallId, Effect, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::KemPublicKey;
@@ -18,7 +18,7 @@ impl Replica {
         bytes: &[u8],
         purposes: &[Purpose],
         freshness: Freshness,
-    ) -> Result<OpenedFrame, Rejected> {
+    ) -> Result<OpenedFrame, RejectedFrame> {
         let (view, now) = (self.journal.durable(), self.clock.wall());
         let opened = self.frames.open(bytes, purposes, freshness, view, now)?;
         let OpenedFrame { from, packet } = &opened;
@@ -26,7 +26,7 @@ impl Replica {
             self.note_clock(*from, packet.sent);
         }
         if Incarnation(packet.incarnation) < self.known_incarnation(*from) {
-            return Err(Rejected { from: Some(*from), reason: Reject::Superseded, proven: Some(packet.nonce) });
+            return Err(RejectedFrame { from: Some(*from), reason: Reject::Superseded, proven: Some(packet.nonce) });
         }
         Ok(opened)
     }
@@ -34,8 +34,8 @@ impl Replica {
     /// The greatest incarnation of a node that is known from its record or its frames.
     pub(super) fn known_incarnation(&self, node: NodeId) -> Incarnation {
         let recorded = self.journal.head().nodes.get(&node).map_or(Incarnation(0), |record| record.incarnation);
-        let heard = self.gossip.peers.get(&node).and_then(Peer::incarnation).unwrap_or(Incarnation(0));
-        recorded.max(heard)
+        let observed = self.gossip.peers.get(&node).and_then(Peer::incarnation).unwrap_or(Incarnation(0));
+        recorded.max(observed)
     }
 
     /// Encrypts a message body to a peer and signs it. Returns the frame and its nonce, which the reply will name, or
@@ -61,10 +61,10 @@ impl Replica {
 
     /// Refuses a peer's request and counts the refusal. It is signed if the sender is authenticated and must act on
     /// the reason.
-    pub(super) fn refuse_frame(&mut self, call: CallId, rejected: &Rejected) {
+    pub(super) fn refuse_frame(&mut self, call: CallId, rejected: &RejectedFrame) {
         self.count_reject(rejected);
-        let told = rejected.from.zip(rejected.proven).filter(|_| is_told(rejected.reason));
-        let signed = told.and_then(|(from, answers)| {
+        let recipient = rejected.from.zip(rejected.proven).filter(|_| needs_signed_refusal(rejected.reason));
+        let signed = recipient.and_then(|(from, answers)| {
             let evidence = self.journal.durable().nodes.get(&from).filter(|_| rejected.reason == Reject::Superseded);
             let record = evidence.map(|record| (record.raw.clone(), record.signature));
             let is_clock_unproven = rejected.reason != Reject::Superseded && !self.clock.is_proven();
@@ -75,14 +75,14 @@ impl Replica {
         self.out.push(Effect::Reply { call, outcome });
     }
 
-    pub(super) fn count_reject(&mut self, rejected: &Rejected) {
+    pub(super) fn count_reject(&mut self, rejected: &RejectedFrame) {
         *self.gossip.stats.rejects.entry(rejected.reason).or_default() += 1;
         self.gossip.stats.unproven += u64::from(rejected.from.is_none());
         if let Some(peer) = rejected.from.and_then(|from| self.gossip.peers.get_mut(&from)) {
             *peer.stats.rejects.entry(rejected.reason).or_default() += 1;
         }
         self.note(Fact::Rejected { from: rejected.from, reason: rejected.reason });
-        self.judge_readiness();
+        self.update_readiness();
     }
 
     pub(super) fn note_clock(&mut self, from: NodeId, sent: Wall) {
@@ -94,6 +94,6 @@ impl Replica {
 }
 
 /// Returns true for the reasons on which the refused node must act, and which are therefore signed.
-fn is_told(reason: Reject) -> bool {
+fn needs_signed_refusal(reason: Reject) -> bool {
     matches!(reason, Reject::ClockDrift | Reject::Stale | Reject::Superseded)
 }

@@ -18,7 +18,7 @@ use crate::wire::row;
 pub const IDENTITY_BYTES: usize = 128;
 
 /// The prefix that distinguishes encrypted rows of cells from encrypted private keys.
-const CELL: &[u8] = b"cell/";
+const CELL_PREFIX: &[u8] = b"cell/";
 
 /// The parsed private keys of a node.
 #[derive(Clone)]
@@ -103,12 +103,12 @@ impl IdentityKeys {
 
     /// Encrypts a row of cells for the database. No other kind of row decrypts to it.
     pub(super) fn seal_cell(&self, crypto: &Crypto, row: &[u8], cell: &[u8]) -> Vec<u8> {
-        self.seal_row(crypto, &[CELL, row].concat(), cell)
+        self.seal_row(crypto, &[CELL_PREFIX, row].concat(), cell)
     }
 
     /// Decrypts the result of [`Self::seal_cell`].
     pub(super) fn open_cell(&self, crypto: &Crypto, row: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-        self.open_row(crypto, &[CELL, row].concat(), sealed)
+        self.open_row(crypto, &[CELL_PREFIX, row].concat(), sealed)
     }
 
     /// Decrypts a row of cells. Returns the same row as if its content were not secret, or `None` if this node did not
@@ -134,14 +134,19 @@ impl fmt::Debug for IdentityKeys {
 /// The parsed gossip keys of peers, at most [`MAX_PEERS`]. Parsing includes the check that a key lies on the curve,
 /// so each key is parsed only once.
 #[derive(Default)]
-pub(super) struct Verifiers(BTreeMap<NodeId, Parsed>);
+pub(super) struct VerifierCache(BTreeMap<NodeId, ParsedKey>);
 
-type Parsed = (PublicPoint, Arc<dyn VerifyingKey>);
+type ParsedKey = (PublicPoint, Arc<dyn VerifyingKey>);
 
-impl Verifiers {
+impl VerifierCache {
     /// The parsed key of a peer, or `None` if the key is invalid.
-    pub fn of(&mut self, crypto: &Crypto, node: NodeId, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
-        if let Some(known) = self.known(node, point) {
+    pub fn get_or_parse(
+        &mut self,
+        crypto: &Crypto,
+        node: NodeId,
+        point: &PublicPoint,
+    ) -> Option<Arc<dyn VerifyingKey>> {
+        if let Some(known) = self.get(node, point) {
             return Some(known);
         }
         let parsed = crypto.ecdsa.verifying_key(point)?;
@@ -152,7 +157,7 @@ impl Verifiers {
     }
 
     /// The parsed key of a peer, if it is in the cache.
-    pub fn known(&self, node: NodeId, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
+    pub fn get(&self, node: NodeId, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
         self.0.get(&node).filter(|(known, _)| known == point).map(|(_, parsed)| parsed.clone())
     }
 }

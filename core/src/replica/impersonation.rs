@@ -1,8 +1,8 @@
-//! Detects data that is signed in this node's name but unknown here. Either the database was restored from an older
-//! copy, and the node's own changes come back from its peers. Or somebody else has the node's identity. Data that was
-//! signed since this process began proves that somebody else has the identity.
+//! Detects data that is signed with this node's key but unknown here. Either the database was restored from an older
+//! copy and peers are returning the node's own changes, or another process has the node's identity. Data signed since
+//! this process started proves the latter.
 
-use super::parts::Held;
+use super::parts::DeferredEffect;
 use super::{Fact, Replica};
 use crate::crdt::{Delta, MAX_SEQ, NodeId, ReplicaId};
 use crate::mutants::{self, Mutant};
@@ -12,28 +12,28 @@ use crate::time::Wall;
 impl Replica {
     /// Looks through a delta that is about to be merged, for changes in this node's name that it does not hold.
     pub(super) fn note_own_changes(&mut self, from: NodeId, delta: &Delta<CellId, Value>) {
-        let held = self.journal.head().cells.vector().clone();
-        for (replica, seq) in delta.vector.changes_since(&held) {
+        let local = self.journal.head().cells.vector().clone();
+        for (replica, seq) in delta.vector.changes_since(&local) {
             if replica.node != self.keys.node() {
                 continue;
             }
             let ops = delta.cells.iter().flat_map(|(_, cell)| cell.ops());
-            let mut unknown = ops.filter(|op| op.dot.replica == replica && !held.knows(op.dot));
+            let mut unknown = ops.filter(|op| op.dot.replica == replica && !local.knows(op.dot));
             let is_foreign = self.is_of_this_process(replica) || unknown.any(|op| self.is_since_start(op.hlc.wall()));
             if is_foreign {
-                self.impersonated(from, "changes");
+                self.report_impersonation(from, "changes");
             } else if !mutants::on(Mutant::ImpostorUnheard) {
-                let ops = if seq == MAX_SEQ { 1 } else { seq - held.get(replica) };
+                let ops = if seq == MAX_SEQ { 1 } else { seq - local.get(replica) };
                 // The gap of a marked database was recorded at boot.
                 if self.gossip.stats.restored_ops == 0 && self.recovery.mark().is_none() {
                     self.record_audit_gap("detect_rollback");
                 }
                 self.gossip.stats.restored_ops += ops;
-                self.journal.hold(Held::Note(Fact::Restored { from, ops }));
+                self.journal.defer(DeferredEffect::Note(Fact::Restored { from, ops }));
             }
             // A mark that closes a later incarnation than the present one would make all that this node writes from now on look seen.
             if replica.incarnation >= self.journal.head().identity.incarnation {
-                self.superseded(replica.incarnation);
+                self.on_superseded(replica.incarnation);
             }
         }
     }
@@ -41,10 +41,10 @@ impl Replica {
     /// Examines a record of this node that a peer sent.
     pub(super) fn note_own_record(&mut self, from: NodeId, record: &NodeRecord) {
         let replica = ReplicaId { node: record.node, incarnation: record.incarnation };
-        let is_news = self.members.is_latest_foreign(record.signed);
-        if is_news && !self.is_of_this_process(replica) && self.is_since_start(record.signed) {
+        let is_new = self.members.is_latest_foreign(record.signed);
+        if is_new && !self.is_of_this_process(replica) && self.is_since_start(record.signed) {
             self.members.note_foreign_record(record.signed);
-            self.impersonated(from, "a node record");
+            self.report_impersonation(from, "a node record");
         }
     }
 
@@ -55,20 +55,20 @@ impl Replica {
             return false;
         }
         let Some(key) = self.journal.head().roster.key() else { return false };
-        let is_foreign = |said: Statement| {
+        let is_foreign = |statement: Statement| {
             // The signature is checked last, since it costs most.
-            said.author == self.keys.gossip_key()
-                && self.is_since_start(said.made)
+            statement.author == self.keys.gossip_key()
+                && self.is_since_start(statement.made)
                 && !self.journal.head().entries.contains(&EntryId::new(kind, id))
-                && said.is_signed(&self.crypto, key)
+                && statement.is_signed(&self.crypto, key)
         };
         Statement::from_bytes(value.bytes()).is_some_and(is_foreign)
     }
 
-    pub(super) fn impersonated(&mut self, from: NodeId, what: &'static str) {
+    pub(super) fn report_impersonation(&mut self, from: NodeId, what: &'static str) {
         if !mutants::on(Mutant::ImpostorUnheard) {
             self.gossip.stats.impersonations += 1;
-            self.journal.hold(Held::Note(Fact::Impersonated { from, what }));
+            self.journal.defer(DeferredEffect::Note(Fact::Impersonated { from, what }));
         }
     }
 
@@ -79,7 +79,7 @@ impl Replica {
     /// Returns true if a time certainly lies after the start of this process, even if clocks differ by as much as they may. An earlier
     /// process of this node cannot have signed anything then.
     fn is_since_start(&self, at: Wall) -> bool {
-        let began = self.clock.wall().before(self.clock.tick().since(self.clock.woke()));
+        let began = self.clock.wall().before(self.clock.tick().since(self.clock.started_at()));
         let margin = self.max_drift() * 2;
         // A time in the future proves nothing: the clock may have been set back since an earlier process signed it.
         at > began.after(margin) && at <= self.clock.wall().after(margin) && !self.clock.is_doubtful()

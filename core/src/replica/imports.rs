@@ -3,11 +3,11 @@
 
 use super::{Replica, Table};
 use crate::admin::import_users;
-use crate::ask::Change;
 use crate::config::StaticUser;
 use crate::crdt::Hlc;
 use crate::mutants::{self, Mutant};
-use crate::state::{Member, Origin, Sub};
+use crate::request::Change;
+use crate::state::{CollectionValue, Sub, UsersFileMarker};
 use crate::wire::imports;
 
 impl Replica {
@@ -45,7 +45,7 @@ impl Replica {
             };
             // The origin dates the import. Of concurrent subject identifiers the earliest wins, so the lowest timestamp
             // would give an import precedence.
-            let is_dated = [Origin::COLLECTION, Sub::COLLECTION].contains(&cell.collection);
+            let is_dated = [UsersFileMarker::COLLECTION, Sub::COLLECTION].contains(&cell.collection);
             match is_dated || !self.supports_recovery() {
                 true => self.write(cell, value),
                 false => {
@@ -67,7 +67,7 @@ impl Replica {
             return;
         }
         let view = self.journal.head();
-        let is_known = |name: &str| view.get::<Origin>(name).is_some() || view.namesake(name).is_some();
+        let is_known = |name: &str| view.get::<UsersFileMarker>(name).is_some() || view.namesake(name).is_some();
         for user in view.config.users.iter().filter(|user| is_known(&user.name)) {
             self.recovery.note_imported(&user.name);
         }
@@ -78,16 +78,18 @@ impl Replica {
 
     /// Writes the origins that an accepted database lacks, so that no other node imports these users again.
     pub(super) fn replicate_import_record(&mut self) {
-        let lost = self.recovery.imported().iter().filter(|name| self.journal.head().get::<Origin>(name).is_none());
-        let origins: Vec<Change> =
-            lost.filter_map(|name| Change::put(name.as_str(), &Origin { policy_defaults: None }).ok()).collect();
-        origins.into_iter().for_each(|origin| self.change(origin, &mut Default::default()));
+        let lost =
+            self.recovery.imported().iter().filter(|name| self.journal.head().get::<UsersFileMarker>(name).is_none());
+        let origins: Vec<Change> = lost
+            .filter_map(|name| Change::put(name.as_str(), &UsersFileMarker { policy_defaults: None }).ok())
+            .collect();
+        origins.into_iter().for_each(|origin| self.apply_change(origin, &mut Default::default()));
     }
 
     /// For a user who already exists, an import writes only the origin, so the import record does not prevent it.
     fn is_importable(&self, user: &StaticUser) -> bool {
         let is_recorded = self.recovery.imported().contains(&user.name) && !mutants::on(Mutant::UsersFileReimported);
         let view = self.journal.head();
-        view.get::<Origin>(&user.name).is_none() && (!is_recorded || view.namesake(&user.name).is_some())
+        view.get::<UsersFileMarker>(&user.name).is_none() && (!is_recorded || view.namesake(&user.name).is_some())
     }
 }

@@ -8,9 +8,10 @@ use imbl::OrdMap;
 
 use super::boot::{fresh_incarnation, start_of};
 use super::parts::{
-    Absence, Clock, Frames, Held, Journal, Members, Questions, Recovery, Rewrite, Signing, Upkeep, Wrapping,
+    Absence, Clock, DeferredEffect, Frames, Journal, Members, PendingQuestions, RecordRewrite, Recovery,
+    SigningState, Upkeep, WrappingState,
 };
-use super::recovered::Loaded;
+use super::recovered::LoadedState;
 use super::{Effects, Fact, IdentityKeys, Replica};
 use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
@@ -19,18 +20,18 @@ use crate::envelope::Envelope;
 use crate::gossip::Gossip;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    Aliases, Identity, NodeRecord, PinnedPeer, Readiness, SettingsIndex, Unconfirmed, View, WrappingKeys,
+    Identity, NodeRecord, PinnedPeer, Readiness, RecoveryMark, SettingsIndex, UserNameIndex, View, WrappingKeys,
 };
 use crate::time::{Now, Wall};
 use crate::wire::record;
 
 /// The interval between two runs of maintenance: keys, purges and other slow duties.
-const UPKEEP: Duration = Duration::from_secs(2);
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
 /// The maintenance interval while keys are being distributed or the node does not serve.
-const HURRIED_UPKEEP: Duration = Duration::from_secs(1);
+const FAST_UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The clock readings in the published view are renewed at least this often. Otherwise a wall clock that is corrected
 /// gradually would in time look like one that has jumped.
-const READING: Duration = Duration::from_secs(60);
+const CLOCK_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The view of a node that has no state yet.
 fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
@@ -40,7 +41,7 @@ fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
         config,
         identity,
         cells: DottedStore::new(),
-        aliases: Aliases::default(),
+        aliases: UserNameIndex::default(),
         settings: SettingsIndex::default(),
         merges: Default::default(),
         nodes: OrdMap::new(),
@@ -64,19 +65,20 @@ impl Replica {
         (envelope, crypto): (Arc<dyn Envelope>, Crypto),
         config: Arc<Config>,
         keys: IdentityKeys,
-        loaded: Loaded,
+        loaded: LoadedState,
         seed: [u8; 32],
         now: Now,
     ) -> Replica {
         let recovery = Recovery::at_boot(&loaded, keys.node(), &config, now.tick);
-        let Loaded { cells, marks, records, former, pinned, entries, purged, statements, secrets, meta, .. } = loaded;
+        let LoadedState { cells, marks, records, former, pinned, entries, purged, statements, secrets, meta, .. } =
+            loaded;
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
         let incarnation = fresh_incarnation(meta.incarnation.max(known), now.wall, &crypto);
-        let gossip = acquainted(seed, &config, &pinned, &records, now);
+        let gossip = initial_gossip(seed, &config, &pinned, &records, now);
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
-        let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(Unconfirmed::blocks_serving);
+        let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(RecoveryMark::blocks_serving);
         let empty = empty_view(config.clone(), identity, now);
-        let (aliases, settings) = (Aliases::of(&cells), SettingsIndex::of(&cells));
+        let (aliases, settings) = (UserNameIndex::of(&cells), SettingsIndex::of(&cells));
         let mut head =
             View { cells, aliases, settings, nodes: records, former, pinned, entries, is_caught_up, ..empty };
         head.index_merges();
@@ -87,9 +89,9 @@ impl Replica {
             clock: Clock::new(now, stamped, &meta),
             frames: Frames::new(envelope, crypto.clone(), keys.clone(), cluster, now.wall),
             gossip,
-            signing: Signing::default(),
-            wrapping: Wrapping::default(),
-            questions: Questions::default(),
+            signing: SigningState::default(),
+            wrapping: WrappingState::default(),
+            questions: PendingQuestions::default(),
             open_codes: Default::default(),
             forwarded_claims: Default::default(),
             members: Members::new(incarnation, statements),
@@ -109,13 +111,14 @@ impl Replica {
     }
 
     /// Prepares the first write of an incarnation: its number, its record and the keys that a node needs.
-    pub(super) fn begin_incarnation(&mut self, put_back: Option<Wall>) -> Effects {
+    pub(super) fn begin_incarnation(&mut self, restored: Option<Wall>) -> Effects {
         let incarnation = self.journal.head().identity.incarnation;
-        self.journal.hold(Held::Note(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
+        self.journal
+            .defer(DeferredEffect::Note(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
         self.journal.touch_meta();
         self.mint_first_wrapping_key();
-        self.take_up_statements();
-        self.begin_recovery(put_back);
+        self.load_statements();
+        self.begin_recovery(restored);
         self.review_users_file();
         self.journal.rewrite_record(0);
         self.upkeep.schedule(self.clock.tick());
@@ -123,7 +126,7 @@ impl Replica {
     }
 
     /// Signs a new version of this node's record.
-    pub(super) fn sign_record(&mut self, Rewrite { beyond, hurried }: Rewrite) {
+    pub(super) fn sign_record(&mut self, RecordRewrite { beyond, is_urgent }: RecordRewrite) {
         self.wrapping.note_announced();
         let own = self.journal.own_record().map_or(0, |own| own.version);
         // Versions start above the incarnation number, so that a node that lost its former versions does not use them
@@ -143,7 +146,7 @@ impl Replica {
             kem_key: Box::new(*self.keys.kem_key()),
             token_keys,
             wrapping: wrapping.keys.iter().map(|key| key.id).collect(),
-            obeys: self.journal.head().obeyed(),
+            obeys: self.journal.head().enforced_restrictions(),
             capabilities: self.journal.head().capabilities(),
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect(),
             role_groups: self.journal.head().role_groups_to_announce(),
@@ -153,13 +156,13 @@ impl Replica {
             signature: [0; 64],
         };
         let record = record::sign(record, self.keys.signer(), self.frames.cluster());
-        self.journal.put_own_record(record, hurried, self.clock.wall());
+        self.journal.put_own_record(record, is_urgent, self.clock.wall());
     }
 
     /// Reacts to a newer incarnation of this node. The first time, the clock has probably gone back between two
     /// boots, so the replica continues under a greater incarnation. The second time, another process must be running
     /// with the same identity, so the replica stops.
-    pub(super) fn superseded(&mut self, by: Incarnation) {
+    pub(super) fn on_superseded(&mut self, by: Incarnation) {
         let stops = self.members.note_superseded() && !mutants::on(Mutant::CloneGoesOn);
         self.note(Fact::Superseded { by, stops });
         if stops {
@@ -187,19 +190,19 @@ impl Replica {
     }
 
     pub(super) fn reconfigure(&mut self, config: Arc<Config>) {
-        if super::boot::check(&config).is_err() {
+        if super::boot::validate_config(&config).is_err() {
             return; // The caller has already reported an invalid configuration.
         }
-        let shown = |config: &Config| {
+        let advertised = |config: &Config| {
             [&config.address, &config.link_address, &config.ldap_url, &config.name].map(String::clone)
         };
-        let moved = shown(&self.journal.head().config) != shown(&config);
+        let moved = advertised(&self.journal.head().config) != advertised(&config);
         let has_other_key = self.journal.head().config.cluster_key != config.cluster_key;
         let has_other_sections = self.journal.head().config.local_sections != config.local_sections;
         self.journal.reconfigure(config);
         if has_other_key {
             self.begin_roster();
-            self.take_up_statements();
+            self.load_statements();
         }
         self.review_users_file();
         self.journal.touch_keys(); // The allowlist decides whose keys count.
@@ -210,13 +213,13 @@ impl Replica {
 
     /// Maintenance: signing keys, wrapping keys, purges and the removal of empty cells.
     pub(super) fn upkeep(&mut self) {
-        let impatient = self.journal.head().signer.is_none() && !self.journal.has_failed();
-        if self.clock.tick() < self.upkeep.at() && !impatient {
+        let needs_signer = self.journal.head().signer.is_none() && !self.journal.has_failed();
+        if self.clock.tick() < self.upkeep.at() && !needs_signer {
             return;
         }
-        let pause = if self.is_at_rest() { UPKEEP } else { HURRIED_UPKEEP };
+        let pause = if self.is_idle() { UPKEEP_INTERVAL } else { FAST_UPKEEP_INTERVAL };
         self.upkeep.schedule(self.clock.tick().after(pause));
-        self.judge_readiness();
+        self.update_readiness();
         if self.journal.has_failed() || self.clock.is_doubtful() {
             return;
         }
@@ -225,23 +228,23 @@ impl Replica {
         self.catch_up();
         self.record_activity();
         self.close_incarnations();
-        if self.clock.tick().since(self.journal.durable().read.tick) >= READING {
+        if self.clock.tick().since(self.journal.durable().read.tick) >= CLOCK_REFRESH_INTERVAL {
             self.journal.republish(self.clock.now());
         }
         self.review_records();
         self.advance_keys();
         self.maintain_wrapping_keys();
-        self.keep_roster();
+        self.maintain_roster();
         self.date_file_policies();
         self.maintain_role_groups();
         self.run_due_offboardings();
         self.purge();
         self.purge_markers();
-        self.forget_removed();
-        let (held, now) = (self.journal.durable().cells.vector(), self.clock.tick());
-        self.gossip.peers.values_mut().for_each(|peer| peer.give_up_stuck(held, now));
+        self.purge_tombstones();
+        let (vector, now) = (self.journal.durable().cells.vector(), self.clock.tick());
+        self.gossip.peers.values_mut().for_each(|peer| peer.give_up_stuck(vector, now));
         for from in self.gossip.peers.keys().copied().collect::<Vec<_>>() {
-            self.note_broken_off(from);
+            self.log_aborted_delta(from);
         }
     }
 
@@ -250,24 +253,24 @@ impl Replica {
     fn review_records(&mut self) {
         let now = self.clock.wall();
         if !self.journal.head().former.is_empty() {
-            self.journal.review_former(None, now);
+            self.journal.prune_former(None, now);
             self.adopt_orphans();
         }
         let signed = self.journal.own_record().map_or(now, |own| own.signed);
         let is_from_future = signed > now.after(self.journal.head().config.gossip.max_clock_drift);
         if signed.after(RECORD_RENEWAL) <= now || is_from_future {
-            self.journal.restate_record();
+            self.journal.rewrite_record_lazily();
         }
     }
 
     /// Returns true if this node serves and none of its keys is still being made or distributed.
-    fn is_at_rest(&self) -> bool {
+    fn is_idle(&self) -> bool {
         let view = self.journal.head();
         let lacks = |algorithm: &JwsAlgorithm| {
             view.config.tokens.signs_with(*algorithm) && view.jws_signer(*algorithm).is_none()
         };
         let has_all_keys = !self.signing.has_upcoming() && !JwsAlgorithm::FURTHER.iter().any(lacks);
-        view.readiness.is_ready() && self.wrapping.rests() && has_all_keys
+        view.readiness.is_ready() && self.wrapping.is_idle() && has_all_keys
     }
 
     /// Closes old incarnations of this node once there are many, so that version vectors stay short however often it boots. Only the node
@@ -281,34 +284,34 @@ impl Replica {
 
     /// Drops empty cells that every peer has acknowledged, or that are older than the horizon. The acknowledgements
     /// are checked only if they have changed since the last time, or if empty cells were merged.
-    fn forget_removed(&mut self) {
+    fn purge_tombstones(&mut self) {
         let has_empty = self.journal.head().cells.live_len() < self.journal.head().cells.len();
         if !has_empty || mutants::on(Mutant::TombstonesKept) {
             return;
         }
         let horizon = self.clock.wall().before(self.journal.head().config.gossip.remove_horizon);
-        let held = self.held_by_all().filter(|held| self.upkeep.may_forget(held));
-        let cells = self.journal.drop_removed(Hlc::at(horizon), held.as_ref());
+        let vector = self.stable_vector().filter(|vector| self.upkeep.may_purge_tombstones(vector));
+        let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref());
         if cells > 0 {
-            self.journal.hold(Held::Note(Fact::Dropped { cells }));
+            self.journal.defer(DeferredEffect::Note(Fact::Dropped { cells }));
         }
     }
 
     /// The ops that this replica and all of its peers are known to have, or `None` while some peer has never sent its
     /// vector.
-    pub(super) fn held_by_all(&self) -> Option<VersionVector> {
+    pub(super) fn stable_vector(&self) -> Option<VersionVector> {
         if mutants::on(Mutant::TombstonesDroppedEarly) {
             return Some(self.journal.head().cells.vector().clone());
         }
-        let mut held = self.journal.head().cells.vector().clone();
+        let mut vector = self.journal.head().cells.vector().clone();
         for peer in self.gossip.peers.values() {
-            held.meet(peer.vector()?);
+            vector.meet(peer.vector()?);
         }
-        Some(held)
+        Some(vector)
     }
 
     /// Handles the result of the scrub, which compares the data on disk with its digest in the background.
-    pub(super) fn scrubbed(&mut self, sound: bool) {
+    pub(super) fn on_scrub_done(&mut self, sound: bool) {
         if !sound {
             self.note(Fact::Unsound);
             self.write_failed("the data on disk does not match its digest");
@@ -317,7 +320,7 @@ impl Replica {
 }
 
 /// The gossip state with every pinned peer. The address in a peer's own record wins over the pinned one.
-fn acquainted(
+fn initial_gossip(
     seed: [u8; 32],
     config: &Config,
     pinned: &OrdMap<NodeId, Arc<PinnedPeer>>,
@@ -328,7 +331,7 @@ fn acquainted(
     gossip.stats.started_at = now.wall;
     for peer in pinned.values() {
         let address = records.get(&peer.node).map_or(&peer.address, |record| &record.address);
-        gossip.meet(peer.node, address, now.tick);
+        gossip.add_peer(peer.node, address, now.tick);
     }
     gossip
 }

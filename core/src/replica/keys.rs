@@ -1,9 +1,9 @@
-//! The life cycle of keys: this node's signing keys are made, published and retired here, step by step, and the keys that verify tokens are
-//! gathered from the records of all nodes.
+//! Generates, publishes and retires this node's signing keys, and collects the verification keys from all nodes'
+//! records.
 
 use std::collections::BTreeMap;
 
-use super::parts::{Held, Signing, Situation, Stepped};
+use super::parts::{DeferredEffect, KeyStepOutcome, ReplicaContext, SigningState};
 use super::{Fact, Replica, token_keys};
 use crate::crypto::JwsAlgorithm;
 use crate::gossip::Peer;
@@ -14,7 +14,7 @@ use crate::state::{NodeRecord, WrappingKeyId};
 use crate::time::Wall;
 
 const TOKEN_PREFIX: &[u8] = b"token/";
-const FURTHER_PREFIX: &[u8] = b"jws/";
+const JWS_PREFIX: &[u8] = b"jws/";
 const WRAPPING_PREFIX: &[u8] = b"ring/";
 
 impl Replica {
@@ -26,26 +26,26 @@ impl Replica {
             let Some(secret) = self.keys.open_row(&self.crypto, key, sealed) else {
                 continue; // Encrypted by another identity, and useless here.
             };
-            if let Some(kid) = key.strip_prefix(TOKEN_PREFIX).or_else(|| key.strip_prefix(FURTHER_PREFIX)) {
+            if let Some(kid) = key.strip_prefix(TOKEN_PREFIX).or_else(|| key.strip_prefix(JWS_PREFIX)) {
                 let published = record.iter().flat_map(|record| &record.token_keys);
                 let known = published.into_iter().find(|key| key.kid.as_bytes() == kid);
                 own.extend(known.and_then(|known| OwnKey::restore(&self.crypto, secret, known.clone())));
             } else if let Some(id) = key.strip_prefix(WRAPPING_PREFIX).and_then(|id| <[u8; 16]>::try_from(id).ok())
                 && let Ok(secret) = <[u8; 32]>::try_from(&secret[..])
             {
-                self.wrapping.hold(WrappingKeyId(id), secret.into());
+                self.wrapping.insert(WrappingKeyId(id), secret.into());
             }
         }
-        self.signing = Signing::restore(own, record.as_deref(), self.last_token_expiry());
+        self.signing = SigningState::restore(own, record.as_deref(), self.last_token_expiry());
         self.refresh_keys();
         self.refresh_wrapping();
     }
 
     /// Retires and forgets the keys that another incarnation of this node had retired or forgotten.
     pub(super) fn follow_other_incarnation(&mut self, record: &NodeRecord) {
-        let steps = self.signing.follow(record, self.last_token_expiry());
+        let steps = self.signing.reconcile(record, self.last_token_expiry());
         if !mutants::on(Mutant::RetiredKeyRevived) {
-            self.take_key_steps(steps);
+            self.apply_key_steps(steps);
         }
     }
 
@@ -58,7 +58,7 @@ impl Replica {
 
     /// Takes the steps that are due in the life cycle of the signing keys.
     pub(super) fn advance_keys(&mut self) {
-        self.settle_in();
+        self.confirm_recovered_keys();
         // This comes first, because the steps below drop keys.
         for (expiry, entry, key) in self.journal.head().unrecorded_retired_keys(self.clock.wall()) {
             self.journal.add_entry(expiry, entry, key, true);
@@ -69,32 +69,33 @@ impl Replica {
             }
             // One step can make the next one due. The longest chain has four: forget, mint, acknowledge, activate.
             for _ in 0..4 {
-                let steps = self.signing.due(algorithm, &self.situation());
-                if steps.is_empty() || !self.take_key_steps(steps) {
+                let steps = self.signing.due_steps(algorithm, &self.context());
+                if steps.is_empty() || !self.apply_key_steps(steps) {
                     break;
                 }
             }
             self.spread_first_key(algorithm);
         }
         if self.signing.forget_orphans(self.clock.wall()) {
-            self.journal.restate_record();
+            self.journal.rewrite_record_lazily();
         }
     }
 
     /// Contacts the peers that have not yet acknowledged this node's first key of an algorithm, because the node cannot sign
     /// with it until every reachable peer has.
     fn spread_first_key(&mut self, algorithm: JwsAlgorithm) {
-        if let Some(since) = self.signing.awaited_version(algorithm, &self.situation()) {
+        if let Some(since) = self.signing.awaited_version(algorithm, &self.context()) {
             let interval = self.journal.head().config.gossip.interval;
-            self.gossip.hurry(|peer| peer.our_record() < since, interval, self.clock.tick());
+            self.gossip.contact_lagging(|peer| peer.our_record() < since, interval, self.clock.tick());
         }
     }
 
     /// Takes these steps. Returns false if there was none, or only a new key that is still being made.
-    fn take_key_steps(&mut self, steps: Vec<KeyStep>) -> bool {
+    fn apply_key_steps(&mut self, steps: Vec<KeyStep>) -> bool {
         let (mut taken, mut published, mut awaited) = (false, false, false);
         for step in steps {
-            let Some(Stepped { row, stage, is_awaited }) = self.signing.take(&step, &self.crypto, self.clock.now())
+            let Some(KeyStepOutcome { row, stage, is_awaited }) =
+                self.signing.apply(&step, &self.crypto, self.clock.now())
             else {
                 continue;
             };
@@ -105,11 +106,11 @@ impl Replica {
             let Some((kid, stage)) = stage else { continue };
             published = true;
             awaited |= is_awaited;
-            self.journal.hold(Held::Note(Fact::KeyStage { kid, stage }));
+            self.journal.defer(DeferredEffect::Note(Fact::KeyStage { kid, stage }));
         }
         match (published, awaited) {
             (true, true) => self.journal.rewrite_record(0),
-            (true, false) => self.journal.restate_record(),
+            (true, false) => self.journal.rewrite_record_lazily(),
             (false, _) => {}
         }
         taken
@@ -126,19 +127,18 @@ impl Replica {
     fn rotate(&mut self, algorithm: JwsAlgorithm) -> bool {
         let step = self.signing.rotation(algorithm);
         let is_due = step.is_some();
-        let changed = self.take_key_steps(step.into_iter().collect());
+        let changed = self.apply_key_steps(step.into_iter().collect());
         self.signing.note_rotation(algorithm, is_due && !changed);
         changed
     }
 
     /// Allows recovered keys to sign once a peer has the same records, or if this node is alone. If the disk was
     /// restored from a backup, only the peers know which of its keys were retired since.
-    fn settle_in(&mut self) {
+    fn confirm_recovered_keys(&mut self) {
         let agrees = |peer: &Peer| peer.agrees_on_records(self.journal.record_digest());
-        let may_settle = || {
-            self.gossip.peers.values().any(agrees) || self.situation().is_alone() || self.is_back_from_short_stop()
-        };
-        if !self.signing.is_settled() && self.journal.number() > 0 && may_settle() {
+        let may_settle =
+            || self.gossip.peers.values().any(agrees) || self.context().is_alone() || self.is_back_from_short_stop();
+        if !self.signing.is_settled() && self.journal.view_number() > 0 && may_settle() {
             self.signing.settle();
             self.journal.touch_keys();
         }
@@ -151,7 +151,7 @@ impl Replica {
 
     /// Updates the keys that verify tokens, and the keys that sign here.
     pub(super) fn refresh_keys(&mut self) {
-        if let Some(token_keys) = token_keys::changed(self.journal.head(), &self.crypto) {
+        if let Some(token_keys) = token_keys::rebuild(self.journal.head(), &self.crypto) {
             self.journal.set_token_keys(token_keys);
         }
         let (signer, further) = self.signing.signers(self.journal.head());
@@ -159,8 +159,8 @@ impl Replica {
     }
 
     /// The state that the parts of the replica may read from each other.
-    pub(super) fn situation(&self) -> Situation<'_> {
+    pub(super) fn context(&self) -> ReplicaContext<'_> {
         let (head, durable, gossip) = (self.journal.head(), self.journal.durable(), &self.gossip);
-        Situation { now: self.clock.now(), woke: self.clock.woke(), head, durable, gossip }
+        ReplicaContext { now: self.clock.now(), started_at: self.clock.started_at(), head, durable, gossip }
     }
 }

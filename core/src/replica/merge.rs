@@ -4,68 +4,68 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::parts::{Held, MAX_ENTRY_AHEAD};
+use super::parts::{DeferredEffect, MAX_ENTRY_AHEAD};
 use super::{Fact, Replica};
 use crate::admission;
-use crate::ask::{Change, Revocation};
 use crate::config::{MAX_MEMBERS, MAX_OUT, MAX_PEERS};
 use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{PublicPoint, Signature};
 use crate::fault::Reject;
-use crate::gossip::{Complete, Peer};
+use crate::gossip::{Peer, ReceivedDelta};
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Revocation};
 use crate::state::{CellId, EntryId, NodeRecord, Value, View};
 use crate::wire::mark::Mark;
-use crate::wire::message::{Arrival, RawRecord};
+use crate::wire::message::{RawRecord, WireEntry};
 use crate::wire::record;
 
 /// A delta that passed all checks and may be merged.
-pub(super) struct Judged {
+pub(super) struct VerifiedDelta {
     delta: Delta<CellId, Value>,
-    believed: Vec<Mark>,
+    verified_marks: Vec<Mark>,
 }
 
 impl Replica {
     /// Checks received records. A record that is already held, byte for byte, was checked before.
-    pub(super) fn judge_records(&self, records: &[RawRecord]) -> Result<Vec<Arc<NodeRecord>>, Reject> {
-        let mut judged = Vec::with_capacity(records.len());
+    pub(super) fn verify_records(&self, records: &[RawRecord]) -> Result<Vec<Arc<NodeRecord>>, Reject> {
+        let mut verified = Vec::with_capacity(records.len());
         for (raw, signature) in records {
             let known = record::subject(raw).and_then(|node| self.journal.head().nodes.get(&node));
             if let Some(known) = known.filter(|known| known.raw == *raw) {
-                judged.push(known.clone());
+                verified.push(known.clone());
                 continue;
             }
             let record = record::decode(raw, *signature).map_err(|_| Reject::Malformed)?;
-            self.judge_record(&record)?;
-            judged.push(Arc::new(record));
+            self.verify_record(&record)?;
+            verified.push(Arc::new(record));
         }
-        Ok(judged)
+        Ok(verified)
     }
 
-    fn judge_record(&self, record: &NodeRecord) -> Result<(), Reject> {
+    fn verify_record(&self, record: &NodeRecord) -> Result<(), Reject> {
         let key = self.frames.verifier(record.node, &record.gossip_key).ok_or(Reject::Forged)?;
         admission::judge(record, &*key, self.frames.cluster())
     }
 
     /// Stores received records that have passed the checks.
-    pub(super) fn take_records(&mut self, from: NodeId, records: Vec<Arc<NodeRecord>>) {
+    pub(super) fn merge_records(&mut self, from: NodeId, records: Vec<Arc<NodeRecord>>) {
         let before = self.journal.head().nodes.clone();
         for record in records {
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
                 peer.presume_records([(record.node, record.version)]);
             }
             if record.node == self.keys.node() {
-                self.meet_own_record(from, &record);
+                self.on_own_record(from, &record);
             } else {
-                self.take_record(record);
+                self.merge_record(record);
             }
         }
         if !self.journal.head().nodes.ptr_eq(&before) {
-            self.progress(from);
+            self.record_progress(from);
         }
     }
 
-    fn take_record(&mut self, record: Arc<NodeRecord>) {
+    fn merge_record(&mut self, record: Arc<NodeRecord>) {
         match self.journal.head().nodes.get(&record.node) {
             Some(known) if known.version > record.version && mutants::on(Mutant::OlderRecordWins) => {}
             Some(known) if known.version >= record.version => {
@@ -76,7 +76,7 @@ impl Replica {
             None => {}
         }
         if self.journal.head().pinned.contains_key(&record.node) && !record.address.is_empty() {
-            self.gossip.meet(record.node, &record.address, self.clock.tick());
+            self.gossip.add_peer(record.node, &record.address, self.clock.tick());
         }
         if let Some(peer) = self.gossip.peers.get_mut(&record.node) {
             peer.stats.name = Some(record.name.clone());
@@ -88,30 +88,30 @@ impl Replica {
     /// stays, and their keys are needed to verify it.
     fn has_room_for(&self, node: NodeId) -> bool {
         let View { roster, pinned, nodes, .. } = self.journal.head();
-        let is_known = || roster.is_member(node) || roster.is_out(node) || pinned.contains_key(&node);
-        let room = match roster.key() {
+        let is_known = || roster.is_member(node) || roster.is_removed(node) || pinned.contains_key(&node);
+        let limit = match roster.key() {
             None => MAX_PEERS,
             Some(_) if is_known() => MAX_PEERS + MAX_OUT,
             Some(_) => MAX_PEERS - MAX_MEMBERS,
         };
-        nodes.len() < room
+        nodes.len() < limit
     }
 
     /// Checks the proof that this node is superseded. Only a record that is signed with its own key counts.
-    pub(super) fn meet_evidence(&mut self, from: NodeId, raw: &Arc<[u8]>, signature: Signature) {
+    pub(super) fn check_superseding_record(&mut self, from: NodeId, raw: &Arc<[u8]>, signature: Signature) {
         let record = record::decode(raw, signature).ok();
         let own = record.filter(|record| record.node == self.keys.node());
-        if let Some(own) = own.filter(|own| self.judge_record(own).is_ok()) {
-            self.meet_own_record(from, &own);
+        if let Some(own) = own.filter(|own| self.verify_record(own).is_ok()) {
+            self.on_own_record(from, &own);
         }
     }
 
     /// Handles a record of this node that a peer sent: of this incarnation, of another one, or of a clone.
-    fn meet_own_record(&mut self, from: NodeId, record: &NodeRecord) {
+    fn on_own_record(&mut self, from: NodeId, record: &NodeRecord) {
         self.note_own_record(from, record);
         let incarnation = self.journal.head().identity.incarnation;
         if record.incarnation > incarnation {
-            return self.superseded(record.incarnation);
+            return self.on_superseded(record.incarnation);
         }
         let version = self.journal.own_record().map_or(0, |own| own.version);
         if record.version >= version && self.journal.own_record().is_none_or(|own| own.raw != record.raw) {
@@ -124,50 +124,51 @@ impl Replica {
         }
     }
 
-    pub(super) fn take_arrivals(&mut self, from: NodeId, arrivals: Vec<Arrival>) {
+    pub(super) fn merge_entries(&mut self, from: NodeId, arrivals: Vec<WireEntry>) {
         let latest = self.clock.wall().after(MAX_ENTRY_AHEAD);
-        let (mut entries, mut has_news) = (0, false);
-        for Arrival { kind, id, expiry, value } in arrivals {
+        let (mut entries, mut has_updates) = (0, false);
+        for WireEntry { kind, id, expiry, value } in arrivals {
             let is_foreign = self.is_foreign_statement(kind, id, &value);
             let expiry = self.needed_expiry(EntryId::new(kind, id), &value, expiry);
-            let is_new = expiry <= latest && self.journal.take_entry(kind, id, expiry, value);
+            let is_new = expiry <= latest && self.journal.merge_entry(kind, id, expiry, value);
             if is_new && is_foreign {
-                self.impersonated(from, "a membership statement");
+                self.report_impersonation(from, "a membership statement");
             }
-            has_news |= is_new;
-            entries += usize::from(is_new && !kind.is_unhurried());
+            has_updates |= is_new;
+            entries += usize::from(is_new && !kind.is_best_effort());
         }
         if entries > 0 {
-            self.journal.hold(Held::Note(Fact::Learned { from, entries }));
+            self.journal.defer(DeferredEffect::Note(Fact::Learned { from, entries }));
         }
-        if has_news {
-            self.progress(from);
+        if has_updates {
+            self.record_progress(from);
         }
     }
 
     /// Checks a complete delta. Returns `None` if it has authors whose records are missing here. A frame carries only a limited number of
     /// records, so the next rounds bring the others, and the sender cuts the delta again.
-    pub(super) fn judge_delta(
+    pub(super) fn verify_delta(
         &self,
-        complete: Complete,
-        brought: &[Arc<NodeRecord>],
-    ) -> Result<Option<Judged>, Reject> {
-        let Complete { delta, marks } = complete;
+        complete: ReceivedDelta,
+        received: &[Arc<NodeRecord>],
+    ) -> Result<Option<VerifiedDelta>, Reject> {
+        let ReceivedDelta { delta, marks } = complete;
         delta.validate().map_err(|_| Reject::Forged)?;
-        let news = delta.vector.changes_since(self.journal.head().cells.vector());
-        if news.iter().any(|(replica, _)| self.author_key(replica.node, brought).is_none()) {
+        let updates = delta.vector.changes_since(self.journal.head().cells.vector());
+        if updates.iter().any(|(replica, _)| self.author_key(replica.node, received).is_none()) {
             return Ok(None);
         }
-        let believed = self.judge_marks(&delta.vector, marks, brought)?;
-        Ok(Some(Judged { delta, believed }))
+        let verified_marks = self.verify_marks(&delta.vector, marks, received)?;
+        Ok(Some(VerifiedDelta { delta, verified_marks }))
     }
 
     /// Merges a whole delta, after it was checked.
-    pub(super) fn take_delta(&mut self, from: NodeId, judged: Judged) -> Result<(), Reject> {
-        let Judged { delta, believed } = judged;
+    pub(super) fn merge_delta(&mut self, from: NodeId, verified: VerifiedDelta) -> Result<(), Reject> {
+        let VerifiedDelta { delta, verified_marks } = verified;
         let before = self.journal.head().cells.vector().clone();
         self.note_own_changes(from, &delta);
         let (until, ops) = (self.journal.head().latest_stamp(), delta.cells.iter().flat_map(|(_, cell)| cell.ops()));
+        // A timestamp from too far in the future must not advance this node's hybrid clock.
         let latest = ops.map(|op| op.hlc).filter(|hlc| hlc.wall() <= until).max();
         let (full, sender) = (delta.full, delta.vector.clone());
         let part = mutants::on(Mutant::PartsAsTheyCome) && self.gossip.peers.get(&from).is_some_and(Peer::is_staging);
@@ -176,10 +177,10 @@ impl Replica {
         if let Some(latest) = latest {
             self.clock.observe(latest);
         }
-        believed.into_iter().for_each(|mark| self.journal.put_mark(mark));
+        verified_marks.into_iter().for_each(|mark| self.journal.put_mark(mark));
         if !changes.is_empty() {
-            self.questions.forget_nowhere(&changes.born);
-            self.journal.hold(Held::Note(Fact::Merged { from, cells: changes.put.len(), full }));
+            self.questions.invalidate_misses(&changes.born);
+            self.journal.defer(DeferredEffect::Note(Fact::Merged { from, cells: changes.put.len(), full }));
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
                 peer.stats.cells_in += changes.put.len() as u64;
             }
@@ -187,11 +188,11 @@ impl Replica {
             if changes.put.iter().any(|key| cells.get(key).is_some_and(|cell| !cell.is_live())) {
                 self.upkeep.note_removed();
             }
-            self.trail_merged(&changes, &before);
+            self.audit_merged(&changes, &before);
             self.journal.touch_merged(changes.put.clone(), &before);
             self.complete_removals(&before, &sender, &changes.put);
         }
-        self.progress(from);
+        self.record_progress(from);
         Ok(())
     }
 
@@ -201,21 +202,21 @@ impl Replica {
         let users = view.users_missed_by_removals(before, sender, changed);
         let changes: Vec<Change> =
             users.into_iter().flat_map(|user| Change::revoke(Revocation::User(user), view)).collect();
-        changes.into_iter().for_each(|change| self.change(change, &mut Default::default()));
+        changes.into_iter().for_each(|change| self.apply_change(change, &mut Default::default()));
     }
 
-    fn progress(&mut self, from: NodeId) {
+    fn record_progress(&mut self, from: NodeId) {
         if let Some(peer) = self.gossip.peers.get_mut(&from) {
             peer.progressed();
         }
     }
 
     /// Checks that every vector entry beyond ours has a mark that its author signed. The author's record may have come in the same frame.
-    fn judge_marks(
+    fn verify_marks(
         &self,
         vector: &VersionVector,
         marks: Vec<Mark>,
-        brought: &[Arc<NodeRecord>],
+        received: &[Arc<NodeRecord>],
     ) -> Result<Vec<Mark>, Reject> {
         let mut offered: BTreeMap<ReplicaId, Mark> = BTreeMap::new();
         for mark in marks {
@@ -224,27 +225,27 @@ impl Replica {
                 offered.insert(mark.replica, mark);
             }
         }
-        let mut believed = Vec::new();
+        let mut verified_marks = Vec::new();
         for (replica, seq) in vector.changes_since(self.journal.head().cells.vector()) {
             let mark = offered.remove(&replica).filter(|mark| mark.seq >= seq).ok_or(Reject::Forged)?;
-            let point = self.author_key(replica.node, brought).ok_or(Reject::Forged)?;
+            let point = self.author_key(replica.node, received).ok_or(Reject::Forged)?;
             let key = self.frames.verifier(replica.node, &point).ok_or(Reject::Forged)?;
             if !mark.verify(&*key, self.frames.cluster()) && !mutants::on(Mutant::MarksUnverified) {
                 return Err(Reject::Forged);
             }
-            believed.push(mark);
+            verified_marks.push(mark);
         }
-        Ok(believed)
+        Ok(verified_marks)
     }
 
-    /// The gossip key of a node, from its record, which is either held or came with this frame. A key that is only pinned is not enough:
-    /// whoever stores what a node wrote must be able to pass its record on, even after that node has left.
-    fn author_key(&self, node: NodeId, brought: &[Arc<NodeRecord>]) -> Option<PublicPoint> {
+    /// Returns a node's gossip key from its stored record or from one in this frame. A pinned key is not enough: a
+    /// replica that stores a node's writes must be able to forward its record, even after that node has left.
+    fn author_key(&self, node: NodeId, received: &[Arc<NodeRecord>]) -> Option<PublicPoint> {
         if node == self.keys.node() {
             return Some(self.keys.gossip_key());
         }
         let recorded = self.journal.head().nodes.get(&node).map(|record| record.gossip_key);
-        let met = || brought.iter().find(|record| record.node == node).map(|record| record.gossip_key);
-        recorded.or_else(met)
+        let from_frame = || received.iter().find(|record| record.node == node).map(|record| record.gossip_key);
+        recorded.or_else(from_frame)
     }
 }

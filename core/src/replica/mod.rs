@@ -4,7 +4,6 @@
 //! has it. The published view, every answer and every frame contain durable state only.
 
 mod arbiter;
-mod ask;
 mod audit;
 mod boot;
 mod catch_up;
@@ -18,6 +17,7 @@ mod fact;
 mod frames;
 mod identity;
 mod impersonation;
+mod implicit_audit;
 mod imports;
 mod incarnation;
 mod keys;
@@ -27,19 +27,19 @@ mod offboarding;
 mod parts;
 mod policies;
 mod pull;
-mod reach;
+mod reachability;
 mod readiness;
 pub mod recording;
 mod recovered;
 mod recovery;
 mod release;
+mod requests;
 mod restored_members;
 mod revoke;
 mod roles;
 mod roster;
 mod stats;
 mod token_keys;
-mod trail;
 mod wrapping;
 mod write;
 
@@ -51,16 +51,16 @@ pub use effect::{Effect, Endpoint, Row, Table};
 pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
 pub use identity::{IDENTITY_BYTES, IdentityKeys};
-pub use recovered::{Audit, Auditor, Content, Recovered};
-pub use roster::{Doubt, cluster_key};
+pub use recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
+pub use roster::{ClusterKeyError, cluster_key};
 
 use crate::crypto::Crypto;
 use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
 use parts::{
-    Absence, Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, Questions, Recovery, Signing, Upkeep,
-    Wrapping,
+    Absence, Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, PendingQuestions, Recovery, SigningState,
+    Upkeep, WrappingState,
 };
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
@@ -74,11 +74,11 @@ pub struct Replica {
     /// The peers, and the rounds with them.
     gossip: Gossip,
     /// The keys that sign tokens.
-    signing: Signing,
+    signing: SigningState,
     /// The keys that encrypt cookies.
-    wrapping: Wrapping,
+    wrapping: WrappingState,
     /// What callers wait for.
-    questions: Questions,
+    questions: PendingQuestions,
     /// The authorization codes that this node arbitrates.
     open_codes: OpenCodes,
     /// The token requests that wait for the issuer of their code.
@@ -110,10 +110,10 @@ impl IntoIterator for Effects {
 impl Replica {
     /// Handles one event. A replica changes in no other way.
     pub fn handle(&mut self, now: Now, event: Event) -> Effects {
-        self.pass_time(now);
+        self.advance_time(now);
         match event {
-            Event::Frame { call, bytes } => self.frame(call, &bytes),
-            Event::Returned { exchange, bytes } => self.returned(exchange, &bytes),
+            Event::Frame { call, bytes } => self.on_frame(call, &bytes),
+            Event::Returned { exchange, bytes } => self.on_reply(exchange, &bytes),
             Event::Failed { exchange, status: _, reason } => self.exchange_failed(exchange, reason),
             Event::Ask { call, actor, question, concern } => self.ask(call, actor, question, concern),
             Event::Report { call } => {
@@ -122,12 +122,12 @@ impl Replica {
             }
             Event::Watched => self.gossip.watch(self.clock.tick()),
             Event::AcceptClock => self.accept_clock(),
-            Event::Written(id) => self.written(id),
+            Event::Written(id) => self.on_written(id),
             Event::WriteFailed { reason } => self.write_failed(&reason),
-            Event::Worked { call, outcome } => self.worked(call, outcome),
+            Event::Worked { call, outcome } => self.on_work_done(call, outcome),
             Event::Tick => {}
             Event::Reconfigure(config) => self.reconfigure(config),
-            Event::Scrubbed { sound } => self.scrubbed(sound),
+            Event::Scrubbed { sound } => self.on_scrub_done(sound),
         }
         self.settle()
     }
@@ -142,8 +142,8 @@ impl Replica {
     }
 
     /// The auditor that checks the disk of this replica.
-    pub fn auditor(&self) -> Auditor {
-        Auditor::new(self.crypto.clone(), self.keys.clone())
+    pub fn auditor(&self) -> StoreVerifier {
+        StoreVerifier::new(self.crypto.clone(), self.keys.clone())
     }
 
     /// The durable state, as an immutable snapshot.
@@ -155,25 +155,32 @@ impl Replica {
     /// once.
     fn settle(&mut self) -> Effects {
         self.advance_claims();
-        self.expire();
+        self.expire_waiters();
         self.upkeep();
         self.close_write();
         self.signing.note_signers(self.journal.durable());
-        self.settle_pulls();
-        if self.journal.has_held() {
+        self.resume_pulls();
+        if self.journal.has_deferred() {
             self.close_write(); // Questions that waited for a round which has just been merged.
         }
-        self.speak();
+        self.open_due_rounds();
         self.out.extend(self.journal.take_republished().map(Effect::Publish));
         Effects(std::mem::take(&mut self.out))
     }
 
     /// Returns true if this replica takes part in gossip: from its first durable write until a write fails.
     fn speaks(&self) -> bool {
-        !self.journal.has_failed() && self.journal.number() > 0
+        !self.journal.has_failed() && self.journal.view_number() > 0
     }
 
     fn note(&mut self, fact: Fact) {
         self.out.push(Effect::Note(fact));
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    ClusterKeyError as Doubt, DecodedRow as Content, RecoveredRows as Recovered, StoreCheck as Audit,
+    StoreVerifier as Auditor,
+};

@@ -1,6 +1,6 @@
 //! Reports the security notifications that a request causes.
 
-use super::parts::Held;
+use super::parts::DeferredEffect;
 use super::{Fact, Replica};
 use crate::login::CredentialNotice;
 
@@ -9,7 +9,7 @@ impl Replica {
     /// them by disconnecting.
     pub(super) fn notify(&mut self, notices: Vec<CredentialNotice>) {
         for notice in notices {
-            self.journal.hold(Held::Note(Fact::CredentialsChanged { notice }));
+            self.journal.defer(DeferredEffect::Note(Fact::CredentialsChanged { notice }));
         }
     }
 }

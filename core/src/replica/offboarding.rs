@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use super::Replica;
-use super::parts::Basis;
-use super::trail::name_of;
+use super::implicit_audit::cell_name;
+use super::parts::ChangeScope;
 use crate::admin::OffboardUser;
-use crate::ask::{Change, Context, Decision, Known};
+use crate::request::{Change, Context, Decision, WorkResults};
 use crate::state::{Activity, OffboardingSchedule, WriteKind};
 use crate::wire::audit::MAX_ENTRIES;
 
 /// How long a node leaves an offboarding to a reachable peer with a lower ID, so that usually only one writes it.
-const PRECEDENCE: Duration = Duration::from_secs(5);
+const HEAD_START: Duration = Duration::from_secs(5);
 /// The most offboardings in one round of maintenance. The validator already rejects the others' credentials.
 const BATCH: usize = 100;
 
@@ -20,11 +20,11 @@ impl Replica {
         let view = self.journal.durable();
         // A node that is missing changes may lack a cancellation.
         let may_act = view.may(Activity::Validate) && view.may(Activity::Write(WriteKind::Ordinary));
-        if !may_act || !self.clock.is_vouched(&self.gossip) {
+        if !may_act || !self.clock.allows_writes(&self.gossip) {
             return;
         }
         let defers = self.gossip.peers.values().any(|peer| peer.node < view.identity.node && peer.is_reachable());
-        let until = self.clock.wall().before(if defers { PRECEDENCE } else { Duration::ZERO });
+        let until = self.clock.wall().before(if defers { HEAD_START } else { Duration::ZERO });
         let due = self.journal.head().due_offboardings(until).take(BATCH);
         for (user, schedule) in Vec::from_iter(due.map(|(user, schedule)| (user.to_owned(), schedule.clone()))) {
             self.offboard(user, schedule);
@@ -33,20 +33,21 @@ impl Replica {
 
     fn offboard(&mut self, user: String, schedule: OffboardingSchedule) {
         let (state, request) = (self.newest(), OffboardUser { name: user.clone(), by: schedule.by.clone() });
-        let on = Context { state: &state, known: &Known::default(), now: self.clock.now(), crypto: &self.crypto };
+        let on =
+            Context { state: &state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
         let Ok(((), changes)) = request.judge(&on) else { return };
         let mut draft = self.draft_operator_audit(OffboardUser::NAME, &changes);
         let entry = &mut draft.entry;
         (entry.actor, entry.subject) = (schedule.by, user);
-        entry.entries = changes.iter().filter_map(Change::cell).take(MAX_ENTRIES).map(name_of).collect();
+        entry.entries = changes.iter().filter_map(Change::cell).take(MAX_ENTRIES).map(cell_name).collect();
         entry.details.insert("scheduled_ms".to_owned(), schedule.at.0.into());
         // The scheduler's name may belong to another user by now.
         if let Some((name, sub)) = schedule.author {
             entry.users.push(name);
             entry.subs.push(sub.to_string());
         }
-        let mut basis = Basis::default();
-        changes.into_iter().for_each(|change| self.change(change, &mut basis));
+        let mut basis = ChangeScope::default();
+        changes.into_iter().for_each(|change| self.apply_change(change, &mut basis));
         self.commit_audit(draft, basis.cells);
     }
 }

@@ -1,9 +1,9 @@
 //! Records when this node's `[policies]` section began to require two-factor authentication.
 
 use super::Replica;
-use crate::ask::Change;
 use crate::config::Policies;
-use crate::state::{FilePolicyStart, Member};
+use crate::request::Change;
+use crate::state::{CollectionValue, FilePolicyStart};
 
 impl Replica {
     /// Starts the grace period of each audience that no node's file has named before.
@@ -16,6 +16,6 @@ impl Replica {
         let new = audiences.filter(|audience| view.value(FilePolicyStart::COLLECTION, audience).is_none());
         let start = FilePolicyStart { since: self.clock.wall() };
         let changes: Vec<Change> = new.filter_map(|audience| Change::put(audience, &start).ok()).collect();
-        changes.into_iter().for_each(|change| self.change(change, &mut Default::default()));
+        changes.into_iter().for_each(|change| self.apply_change(change, &mut Default::default()));
     }
 }

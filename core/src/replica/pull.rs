@@ -1,10 +1,10 @@
-//! Looks for newer state at peers when a question needs data that this node lacks, before its caller is refused. So
-//! callers read their own writes on any node.
+//! Fetches newer state from peers before rejecting a request whose data this node lacks, so that callers can read
+//! their own writes on any node.
 
 use std::collections::BTreeSet;
 
-use super::ask::OpenQuestion;
 use super::parts::{Pull, PullResult};
+use super::requests::OpenQuestion;
 use super::{CallId, Replica};
 use crate::config::PULL_PEERS;
 use crate::crdt::{Hlc, NodeId};
@@ -13,7 +13,7 @@ use crate::state::{DataKey, LookupQuorum, MissingData};
 
 impl Replica {
     /// Asks a few peers, or all, for the data that a question lacks.
-    pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, asked: OpenQuestion) {
+    pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, pending: OpenQuestion) {
         let now = self.clock.tick();
         // A client retries after a 503, but gives up if it is rejected. So a brief isolation must not make it unknown.
         let is_unknown_client = matches!(wanted.thing, DataKey::Client(_)) && wanted.seen == Hlc::default();
@@ -21,19 +21,19 @@ impl Replica {
             self.gossip.peers.values().any(|peer| peer.has_recent_contact(self.journal.durable(), now));
         let wanted =
             if is_unknown_client && was_connected { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted };
-        let is_bare = !matches!(wanted.thing, DataKey::WrappingKey(_));
+        let is_gossiped = !matches!(wanted.thing, DataKey::WrappingKey(_));
         // `wanted` refers to the newest state. The durable one may still contain a cell that is being dropped.
         if self.newest().has(&wanted) {
-            return self.looked_up(call, asked, wanted, PullResult::Newer);
+            return self.on_lookup_done(call, pending, wanted, PullResult::Newer);
         }
-        if self.gossip.peers.is_empty() || (is_bare && self.questions.is_nowhere(&wanted, now)) {
-            return self.looked_up(call, asked, wanted, PullResult::Nowhere);
+        if self.gossip.peers.is_empty() || (is_gossiped && self.questions.is_cached_miss(&wanted, now)) {
+            return self.on_lookup_done(call, pending, wanted, PullResult::NotFound);
         }
-        if self.journal.has_failed() || !self.questions.may_look_up(&asked.actor, is_bare, now) {
-            return self.looked_up(call, asked, wanted, PullResult::Unheard);
+        if self.journal.has_failed() || !self.questions.may_look_up(&pending.actor, is_gossiped, now) {
+            return self.on_lookup_done(call, pending, wanted, PullResult::Inconclusive);
         }
-        let awaited = self.choose_informants(&wanted);
-        for node in awaited.iter().filter(|_| is_bare) {
+        let awaited = self.choose_lookup_peers(&wanted);
+        for node in awaited.iter().filter(|_| is_gossiped) {
             if let Some(peer) = self.gossip.peers.get_mut(node) {
                 peer.ask_soon(matches!(wanted.thing, DataKey::TokenKey(_)), now);
             }
@@ -42,7 +42,7 @@ impl Replica {
             self.gossip.peers.get(node).is_some_and(|peer| peer.is_timing_out(now)) && !self.awaits_changes_of(*node)
         };
         let dead: Vec<NodeId> = awaited.iter().copied().filter(is_dead).collect();
-        let mut pull = Pull::new(call, asked, wanted, awaited, now);
+        let mut pull = Pull::new(call, pending, wanted, awaited, now);
         pull.skip(&dead);
         self.questions.look_up(pull);
     }
@@ -54,7 +54,7 @@ impl Replica {
     }
 
     /// The nodes that have to answer before something counts as missing everywhere.
-    fn choose_informants(&mut self, wanted: &MissingData) -> BTreeSet<NodeId> {
+    fn choose_lookup_peers(&mut self, wanted: &MissingData) -> BTreeSet<NodeId> {
         match &wanted.thing {
             // Here the question waits for the fetch of the key, which is tracked under this node's own id, and not for
             // a peer.
@@ -78,27 +78,27 @@ impl Replica {
     }
 
     /// Resumes the questions whose missing data has arrived, whose peers have all answered, or whose time is over.
-    pub(super) fn settle_pulls(&mut self) {
+    pub(super) fn resume_pulls(&mut self) {
         let now = self.clock.tick();
-        for pull in self.questions.take_looked_up(now) {
-            match pull.found(&self.newest(), now) {
-                None => self.questions.keep_looking(pull),
-                Some(found) if found != PullResult::Newer && mutants::on(Mutant::CallerForgotten) => {}
-                Some(found) => {
-                    if found == PullResult::Nowhere {
-                        self.questions.note_nowhere(pull.wanted.clone(), now);
+        for pull in self.questions.take_due_pulls(now) {
+            match pull.result(&self.newest(), now) {
+                None => self.questions.requeue_pull(pull),
+                Some(result) if result != PullResult::Newer && mutants::on(Mutant::CallerForgotten) => {}
+                Some(result) => {
+                    if result == PullResult::NotFound {
+                        self.questions.cache_miss(pull.wanted.clone(), now);
                     }
-                    self.looked_up(pull.call, pull.asked, pull.wanted, found);
+                    self.on_lookup_done(pull.call, pull.pending, pull.wanted, result);
                 }
             }
         }
     }
 
-    /// Goes on with the questions and answers that have waited long enough.
-    pub(super) fn expire(&mut self) {
+    /// Resumes the requests and responses whose deadlines have passed.
+    pub(super) fn expire_waiters(&mut self) {
         if self.questions.has_overdue(self.clock.tick()) {
             self.answer_satisfied();
         }
-        self.settle_pulls();
+        self.resume_pulls();
     }
 }

@@ -1,7 +1,7 @@
 //! Determines why this node is not ready, and which alarms it raises. [`View::may`](crate::state::View::may) decides
 //! what the node still does for each reason.
 
-use super::parts::Doubts;
+use super::parts::ClockDoubts;
 use super::{Fact, Replica};
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
@@ -38,10 +38,10 @@ const ROLE_OPTION_IGNORED: &str = "this node's users.admin_group or users.helper
 
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Against {
+pub(super) struct HealthFlags {
     store: bool,
     starting: bool,
-    clock: Doubts,
+    clock: ClockDoubts,
     /// The entries that a fast clock purged are not durably restored yet.
     purged_early: bool,
     clock_tie: bool,
@@ -51,12 +51,12 @@ pub(super) struct Against {
     behind_peers: bool,
     unconfirmed: bool,
     absent: bool,
-    out: bool,
-    shut_out: bool,
-    other_secret: bool,
+    not_a_member: bool,
+    rejected_by_peers: bool,
+    secret_mismatch: bool,
     unjoined: bool,
     impersonated: bool,
-    doubled: bool,
+    invitation_reused: bool,
     role_groups: Option<RoleGroupConflict>,
     /// The names of the peers that lack a capability that is in use.
     outdated: String,
@@ -68,13 +68,13 @@ pub(super) struct Against {
     undelivered: String,
 }
 
-impl Against {
+impl HealthFlags {
     /// The name and a description of each existing obstacle. `failure` is the reason why the store failed.
     fn reasons(&self, failure: &str) -> Vec<(&'static str, String)> {
         let beyond = |what: &str| format!("{what}, by more than max_clock_drift");
         let behind = match self.clock {
-            Doubts { deleted_early: true, .. } => REVOCATIONS_DELETED.into(),
-            Doubts { far_behind: true, .. } => CLOCK_FAR_BEHIND.into(),
+            ClockDoubts { deleted_early: true, .. } => REVOCATIONS_DELETED.into(),
+            ClockDoubts { far_behind: true, .. } => CLOCK_FAR_BEHIND.into(),
             _ => beyond("the system clock is behind the timestamps of this node's own changes"),
         };
         // A jump already explains why the clock is behind, unless the operator may have to act.
@@ -101,12 +101,12 @@ impl Against {
                 "this node has not yet received the changes made while it was offline".into(),
             ),
             (
-                self.out,
+                self.not_a_member,
                 "not_a_member",
                 "this node has left its cluster or was expelled: create a new node with `symbolon init`".into(),
             ),
         ];
-        all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words)).collect()
+        all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text)).collect()
     }
 
     fn describe_unconfirmed(&self) -> String {
@@ -121,11 +121,11 @@ impl Against {
         }
     }
 
-    /// Problems that need a person at once, even if the node continues to serve.
+    /// Problems that need an operator's attention at once, even if the node keeps serving.
     fn alarms(&self) -> Vec<(&'static str, String)> {
         let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
              node expel --compromised`";
-        let doubled =
+        let reused =
             "two members joined with the same invitation: if you recognize only one of them, expel the other";
         let clock_tie = "this node and its peers disagree about the time, so changes do not replicate between them: \
                          correct the wrong clock";
@@ -144,7 +144,7 @@ impl Against {
             format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
         let all = [
             (self.impersonated, "impersonated", copied),
-            (self.doubled, "invitation_used_twice", doubled),
+            (self.invitation_reused, "invitation_used_twice", reused),
             (!self.outdated.is_empty(), "outdated_node", outdated.as_str()),
             (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
             (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
@@ -157,18 +157,18 @@ impl Against {
             (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", ROLE_OPTION_EMPTIED),
             (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", ROLE_GROUP_DELETED),
         ];
-        all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words.to_owned())).collect()
+        all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
     }
 
     /// The reason why this node does not take part in its cluster.
-    fn apart(&self) -> Option<(&'static str, String)> {
+    fn isolation_reason(&self) -> Option<(&'static str, String)> {
         let refused =
             "every reachable peer rejects this node: pin it on those peers and add it to their gossip.allowed_nodes";
         let unjoined = "peers are reachable, but this node has not synchronized with any of them";
         let secret = "this node's link secret does not match that of any reachable peer (mac_mismatch), or one side \
              has no secret: link.secret_file must have the same contents on all nodes";
-        match (self.shut_out, self.unjoined) {
-            (true, _) if self.other_secret => Some(("link_secret", secret.into())),
+        match (self.rejected_by_peers, self.unjoined) {
+            (true, _) if self.secret_mismatch => Some(("link_secret", secret.into())),
             (true, _) => Some(("not_admitted", refused.into())),
             (false, true) => Some(("not_joined", unjoined.into())),
             (false, false) => None,
@@ -179,15 +179,15 @@ impl Against {
 impl Replica {
     /// Decides whether this node may serve. The result is published at once, because it is not part of the stored
     /// state.
-    pub(super) fn judge_readiness(&mut self) {
+    pub(super) fn update_readiness(&mut self) {
         self.review_clock();
         self.review_absence();
-        let against = self.obstacles();
-        if !self.upkeep.note_obstacles(&against) {
+        let flags = self.obstacles();
+        if !self.upkeep.note_obstacles(&flags) {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
-        let reasons = against.reasons(self.journal.failure().map_or("", |reason| &**reason));
-        let readiness = Readiness { reasons, apart: against.apart(), alarms: against.alarms() };
+        let reasons = flags.reasons(self.journal.failure().map_or("", |reason| &**reason));
+        let readiness = Readiness { reasons, apart: flags.isolation_reason(), alarms: flags.alarms() };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
         if former.reasons != readiness.reasons {
             let names = readiness.reasons.iter().map(|(name, _)| *name).collect();
@@ -198,12 +198,12 @@ impl Replica {
         }
     }
 
-    fn obstacles(&self) -> Against {
+    fn obstacles(&self) -> HealthFlags {
         let (view, now) = (self.journal.durable(), self.clock.tick());
         let undelivered = self.gossip.peers.values().filter(|peer| peer.has_lost_changes(view, now));
-        Against {
+        HealthFlags {
             store: self.journal.has_failed(),
-            starting: self.journal.number() == 0,
+            starting: self.journal.view_number() == 0,
             clock: self.clock.doubts(),
             purged_early: self.is_premature(view.entries.mark()),
             clock_tie: self.clock.is_tied(),
@@ -213,13 +213,13 @@ impl Replica {
             wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
             behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
             unconfirmed: self.is_recovering(),
-            out: self.is_out() && !mutants::on(Mutant::OutStaysReady),
-            shut_out: self.is_shut_out(),
-            other_secret: self.has_other_secret(),
+            not_a_member: self.is_removed() && !mutants::on(Mutant::OutStaysReady),
+            rejected_by_peers: self.is_rejected_by_peers(),
+            secret_mismatch: self.has_secret_mismatch(),
             // Clocks and a restore have their own reasons and alarms.
             unjoined: self.is_unjoined() && !self.clock.is_doubtful() && !self.recovery.is_verifying_members(),
             impersonated: self.gossip.stats.impersonations > 0,
-            doubled: self.journal.head().roster.doubled().is_some(),
+            invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
             role_groups: view.role_group_conflict(),
             outdated: self.names_of(self.journal.head().outdated_peers().map(|record| record.node)),
             without_offboarding: view.members_ignoring_offboardings().join(", "),
@@ -234,9 +234,9 @@ impl Replica {
 
     /// Returns true if this node is no longer a member: it left, was expelled, or was invited only by nodes that are not members
     /// themselves.
-    fn is_out(&self) -> bool {
+    fn is_removed(&self) -> bool {
         let (own, roster) = (self.keys.node(), &self.journal.head().roster);
-        roster.is_out(own) || (roster.key().is_some() && !roster.is_member(own))
+        roster.is_removed(own) || (roster.key().is_some() && !roster.is_member(own))
     }
 
     /// Returns true if the node must not start to serve, because an algorithm lacks an active key. Clients cache the key set, so it must be

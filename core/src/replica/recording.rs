@@ -1,4 +1,5 @@
-//! The lines of a recording, in which a node keeps what happened to it, as JSON. Nothing here opens a file or reads a clock.
+//! The JSON line format of a recording, which is a node's log of replica events. This module performs no I/O and
+//! reads no clock.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,8 +7,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Fact;
-use crate::ask::Actor;
 use crate::crdt::NodeId;
+use crate::request::Actor;
 use crate::state::View;
 use crate::time::Wall;
 
@@ -17,24 +18,24 @@ pub const VERSION: u32 = 1;
 /// A line of a recording. A caller that parses a line must keep its text for as long as the program runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
-pub struct Line {
+pub struct RecordingLine {
     /// The node's own clock.
     #[serde(rename = "at_ms")]
     pub at: Wall,
     /// What happened.
     #[serde(flatten)]
-    pub what: What,
+    pub what: RecordedEvent,
 }
 
-/// What a line tells.
+/// The content of a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", bound(deserialize = "'de: 'static"))]
-pub enum What {
+pub enum RecordedEvent {
     /// The first line of each file, and of each incarnation.
-    Recording(Head),
+    Recording(RecordingHeader),
     /// The digest of the node's cells has changed to this value.
     Digest(String),
-    /// The replica noted something.
+    /// A log event from the replica.
     Fact(Fact),
     /// How far the clocks of peers are ahead of this node's clock, in milliseconds, less the time that a message took.
     /// This line also shows that the node runs.
@@ -43,9 +44,9 @@ pub enum What {
     Stopped,
 }
 
-/// Whose recording it is.
+/// Identifies the node that wrote a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct RecordingHeader {
     /// The [`VERSION`] of the lines that follow.
     pub version: u32,
     /// The node.
@@ -58,17 +59,17 @@ pub struct Head {
     pub goes_on: bool,
 }
 
-impl Head {
+impl RecordingHeader {
     /// The header line for an incarnation that begins with this view.
-    pub fn of(view: &View) -> Head {
+    pub fn of(view: &View) -> RecordingHeader {
         let identity = &view.identity;
         let (name, digest) = (identity.name.to_string(), view.cells.root().to_string());
-        Head { version: VERSION, node: identity.node, name, digest, goes_on: false }
+        RecordingHeader { version: VERSION, node: identity.node, name, digest, goes_on: false }
     }
 }
 
 /// The placeholder for the actor in facts that are read from a recording, since recordings never name the caller.
-pub(super) fn unnamed() -> Actor {
+pub(super) fn anonymous_actor() -> Actor {
     Actor::Anonymous(String::new())
 }
 
@@ -86,3 +87,7 @@ pub(super) mod text {
         String::deserialize(deserializer).map(Arc::from)
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{RecordedEvent as What, RecordingHeader as Head, RecordingLine as Line};

@@ -10,7 +10,7 @@ use super::boot::BootError;
 use super::parts::PurgedEntries;
 use super::{IdentityKeys, Row, Table};
 use crate::crdt::{
-    Cell, Digest, DottedStore, ExpiringMap, Incarnation, Loading, NodeId, ReplicaId, Tally, VersionVector,
+    Cell, Digest, DigestBuilder, DottedStore, ExpiringMap, Incarnation, NodeId, ReplicaId, StoreLoader, VersionVector,
 };
 use crate::crypto::{Crypto, Signature};
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Value};
@@ -18,14 +18,14 @@ use crate::time::Wall;
 use crate::wire::imports::ImportRecord;
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, Meta};
-use crate::wire::{WireFault, former};
+use crate::wire::{WireFault, upgrade};
 
 /// Everything that was read from disk. Rows may come in any order.
 #[derive(Default)]
-pub struct Recovered {
-    cells: Loading<CellId, Value>,
+pub struct RecoveredRows {
+    cells: StoreLoader<CellId, Value>,
     /// Rows of cells that only this node's identity can read.
-    sealed: Vec<(Vec<u8>, Vec<u8>)>,
+    encrypted: Vec<(Vec<u8>, Vec<u8>)>,
     vector: VersionVector,
     marks: OrdMap<ReplicaId, Mark>,
     records: OrdMap<NodeId, Arc<NodeRecord>>,
@@ -43,7 +43,7 @@ pub struct Recovered {
 }
 
 /// The state that was read from disk, in the types that a replica works with.
-pub(super) struct Loaded {
+pub(super) struct LoadedState {
     pub cells: DottedStore<CellId, Value>,
     pub marks: OrdMap<ReplicaId, Mark>,
     pub records: OrdMap<NodeId, Arc<NodeRecord>>,
@@ -62,13 +62,13 @@ pub(super) struct Loaded {
 }
 
 /// A decoded row. Rows are decoded independently, so several threads can share the work.
-pub struct Content(Result<RowContent, BootError>);
+pub struct DecodedRow(Result<RowContent, BootError>);
 
-/// What a row may say.
+/// The content of a row, by table.
 enum RowContent {
     Cell(CellId, Cell<Value>),
     /// Key and value of a cell that only this node's identity can read.
-    Sealed(Vec<u8>, Vec<u8>),
+    Encrypted(Vec<u8>, Vec<u8>),
     Mark(ReplicaId, u64, Option<(u64, Signature)>),
     /// A record, and whether it is the current record of its node.
     Record(Arc<NodeRecord>, bool),
@@ -78,30 +78,30 @@ enum RowContent {
     Secret(Vec<u8>, Vec<u8>),
     Meta(Meta),
     Imports(ImportRecord),
-    Nothing,
+    Ignored,
 }
 
 impl Row {
     /// Returns true if this row belongs to a store of the earlier version.
     pub fn is_former(&self) -> bool {
-        has_version(self.table) && self.value.as_deref().is_some_and(former::is_former)
+        has_version(self.table) && self.value.as_deref().is_some_and(upgrade::is_former)
     }
 
     /// Upgrades a row of the earlier version. Other rows stay as they are.
     ///
     /// # Errors
     /// If a row of the earlier version cannot be read.
-    pub fn brought_up(self) -> Result<Row, BootError> {
+    pub fn upgrade(self) -> Result<Row, BootError> {
         if !self.is_former() {
             return Ok(self);
         }
         let Row { table, key, value } = self;
         let value = value.unwrap_or_default();
-        let brought_up = match table {
-            Table::Expiring => former::revocation(&key, &value),
-            _ => former::value(&value).map(|value| (key, value)),
+        let upgraded = match table {
+            Table::Expiring => upgrade::revocation(&key, &value),
+            _ => upgrade::value(&value).map(|value| (key, value)),
         };
-        let (key, value) = brought_up.map_err(|fault| bad_row(table, fault))?;
+        let (key, value) = upgraded.map_err(|fault| bad_row(table, fault))?;
         Ok(Row { table, key, value: Some(value) })
     }
 }
@@ -112,7 +112,7 @@ impl Row {
     ///
     /// # Errors
     /// If the row is not the meta row.
-    pub fn put_back(self, made: Wall) -> Result<Row, BootError> {
+    pub fn mark_restored(self, made: Wall) -> Result<Row, BootError> {
         self.edit_meta(|meta| Meta { put_back: Some(made), ..meta })
     }
 
@@ -136,11 +136,11 @@ fn has_version(table: Table) -> bool {
     !matches!(table, Table::Secrets | Table::Audit | Table::Imports)
 }
 
-impl Content {
+impl DecodedRow {
     /// Reads a row.
-    pub fn of(Row { table, key, value }: Row) -> Content {
+    pub fn of(Row { table, key, value }: Row) -> DecodedRow {
         let value = value.unwrap_or_default();
-        Content(match row::version(&value).filter(|found| has_version(table) && *found != row::VERSION) {
+        DecodedRow(match row::version(&value).filter(|found| has_version(table) && *found != row::VERSION) {
             Some(found) => Err(BootError::OtherStore { found, known: row::VERSION }),
             None => RowContent::read(table, key, value).map_err(|fault| bad_row(table, fault)),
         })
@@ -150,7 +150,7 @@ impl Content {
 impl RowContent {
     fn read(table: Table, key: Vec<u8>, value: Vec<u8>) -> Result<RowContent, WireFault> {
         Ok(match table {
-            Table::Cells if row::read_sealed_cell(&value).is_some() => RowContent::Sealed(key, value),
+            Table::Cells if row::read_sealed_cell(&value).is_some() => RowContent::Encrypted(key, value),
             Table::Cells => RowContent::Cell(row::read_cell_key(&key)?, row::read_cell_row(&value)?),
             Table::Marks => {
                 let (seq, signed) = row::read_mark(&value)?;
@@ -158,26 +158,26 @@ impl RowContent {
             }
             Table::Records => {
                 let record = row::read_record(&value)?;
-                let counts = key == row::record_key(record.node);
-                RowContent::Record(Arc::new(record), counts)
+                let is_current = key == row::record_key(record.node);
+                RowContent::Record(Arc::new(record), is_current)
             }
             Table::Pinned if row::is_statement_key(&key) => RowContent::Statement(row::read_statement(&value)?),
             Table::Pinned => RowContent::Pinned(Arc::new(row::read_pinned(&value)?)),
             Table::Expiring => RowContent::Entry(row::read_entry(&key, &value)?),
             Table::Secrets => RowContent::Secret(key, value),
-            Table::Audit => RowContent::Nothing,
+            Table::Audit => RowContent::Ignored,
             Table::Imports => RowContent::Imports(ImportRecord::from_bytes(&value)?),
             Table::Meta => RowContent::Meta(row::read_meta(&value)?),
         })
     }
 }
 
-impl Recovered {
+impl RecoveredRows {
     /// Adds a row. An error in it is reported when the replica boots.
-    pub fn take(&mut self, Content(content): Content) {
+    pub fn take(&mut self, DecodedRow(content): DecodedRow) {
         match content {
             Ok(RowContent::Cell(id, cell)) => self.cells.take(id, cell),
-            Ok(RowContent::Sealed(key, value)) => self.sealed.push((key, value)),
+            Ok(RowContent::Encrypted(key, value)) => self.encrypted.push((key, value)),
             Ok(RowContent::Mark(replica, seq, signed)) => {
                 self.vector.raise(replica, seq);
                 if let Some((seq, signature)) = signed {
@@ -200,7 +200,7 @@ impl Recovered {
             }
             Ok(RowContent::Meta(meta)) => self.meta = Some(meta),
             Ok(RowContent::Imports(record)) => self.imports = Some(record),
-            Ok(RowContent::Nothing) => {}
+            Ok(RowContent::Ignored) => {}
             Err(problem) => {
                 self.problem.get_or_insert(problem);
             }
@@ -219,19 +219,19 @@ impl Recovered {
 
     /// Builds the state, and checks it against its own digest. `kinds` are the kinds of expiring entries that this build
     /// knows.
-    pub(super) fn load(mut self, kinds: u64, auditor: &Auditor) -> Result<Loaded, BootError> {
-        for (key, value) in std::mem::take(&mut self.sealed) {
-            let (id, cell) = auditor.read_cell(&key, &value)?;
+    pub(super) fn load(mut self, kinds: u64, verifier: &StoreVerifier) -> Result<LoadedState, BootError> {
+        for (key, value) in std::mem::take(&mut self.encrypted) {
+            let (id, cell) = verifier.read_cell(&key, &value)?;
             self.cells.take(id, cell);
         }
         if let Some(problem) = self.problem {
             return Err(problem);
         }
-        let had_none = self.meta.is_none();
+        let lacks_meta = self.meta.is_none();
         let meta = self.meta.unwrap_or_default();
         let floor = meta.floor.iter().copied().collect();
         let cells = self.cells.finish(self.vector, floor).map_err(|_| BootError::Unsound)?;
-        let is_new = had_none && cells.is_empty() && cells.vector().is_empty();
+        let is_new = lacks_meta && cells.is_empty() && cells.vector().is_empty();
         if !is_new && store_digest(cells.root(), cells.vector()) != meta.digest {
             return Err(BootError::Unsound);
         }
@@ -239,15 +239,16 @@ impl Recovered {
         let deleted_until = meta.deleted_until.unwrap_or(meta.purge_mark);
         let mut purged = PurgedEntries { deleted_until, ..PurgedEntries::default() };
         for (kind, id, expiry, value) in self.entries {
-            let id = EntryId::arrived(kind, id, &value, kinds & kind.bit() != 0);
+            let id = EntryId::for_received(kind, id, &value, kinds & kind.bit() != 0);
             if entries.is_expired_for_ever(expiry) {
                 purged.entries.insert(id, (expiry, value));
             } else {
                 entries.insert(expiry, id, value);
             }
         }
-        let Recovered { marks, records, former, pinned, statements, secrets, imports, has_damaged_copy, .. } = self;
-        Ok(Loaded {
+        let RecoveredRows { marks, records, former, pinned, statements, secrets, imports, has_damaged_copy, .. } =
+            self;
+        Ok(LoadedState {
             cells,
             marks,
             records,
@@ -273,22 +274,22 @@ fn bad_row(table: Table, fault: WireFault) -> BootError {
     BootError::BadRow { table: table.name(), problem: fault.0.into() }
 }
 
-impl FromIterator<Content> for Recovered {
-    fn from_iter<T: IntoIterator<Item = Content>>(rows: T) -> Recovered {
-        let mut recovered = Recovered::default();
+impl FromIterator<DecodedRow> for RecoveredRows {
+    fn from_iter<T: IntoIterator<Item = DecodedRow>>(rows: T) -> RecoveredRows {
+        let mut recovered = RecoveredRows::default();
         rows.into_iter().for_each(|row| recovered.take(row));
         recovered
     }
 }
 
-impl FromIterator<Row> for Recovered {
-    fn from_iter<T: IntoIterator<Item = Row>>(rows: T) -> Recovered {
-        rows.into_iter().map(Content::of).collect()
+impl FromIterator<Row> for RecoveredRows {
+    fn from_iter<T: IntoIterator<Item = Row>>(rows: T) -> RecoveredRows {
+        rows.into_iter().map(DecodedRow::of).collect()
     }
 }
 
 /// Shows sizes only: rows hold secrets.
-impl fmt::Debug for Recovered {
+impl fmt::Debug for RecoveredRows {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Recovered")
             .field("cells", &self.cells.len())
@@ -311,31 +312,31 @@ pub(super) fn store_digest(root: Digest, vector: &VersionVector) -> Digest {
 
 /// Checks a whole disk for the background scrub. It can decrypt the rows that only this node's identity can read.
 #[derive(Clone)]
-pub struct Auditor {
+pub struct StoreVerifier {
     crypto: Crypto,
     keys: IdentityKeys,
 }
 
 /// One check of a whole disk, row by row. It keeps only what each row adds to the digest.
 #[derive(Default)]
-pub struct Audit {
+pub struct StoreCheck {
     /// Decrypts rows. `None` for a store that has no encrypted ones.
-    auditor: Option<Auditor>,
-    cells: Tally,
+    verifier: Option<StoreVerifier>,
+    cells: DigestBuilder,
     vector: VersionVector,
     /// The digest that the disk names for all of its data, and its GC floor.
-    named: Option<(Digest, VersionVector)>,
+    expected: Option<(Digest, VersionVector)>,
 }
 
-impl Auditor {
-    /// An auditor for the disk of the node with this identity.
-    pub fn new(crypto: Crypto, keys: IdentityKeys) -> Auditor {
-        Auditor { crypto, keys }
+impl StoreVerifier {
+    /// Creates a verifier for the store of the node with this identity.
+    pub fn new(crypto: Crypto, keys: IdentityKeys) -> StoreVerifier {
+        StoreVerifier { crypto, keys }
     }
 
     /// Starts a check of the disk.
-    pub fn begin(self) -> Audit {
-        Audit { auditor: Some(self), ..Audit::default() }
+    pub fn begin(self) -> StoreCheck {
+        StoreCheck { verifier: Some(self), ..StoreCheck::default() }
     }
 
     fn read_cell(&self, key: &[u8], value: &[u8]) -> Result<(CellId, Cell<Value>), BootError> {
@@ -346,23 +347,23 @@ impl Auditor {
     }
 }
 
-impl Audit {
+impl StoreCheck {
     /// Takes one more row.
     ///
     /// # Errors
     /// If no replica could read the row.
     pub fn take(&mut self, row: Row) -> Result<(), BootError> {
-        match Content::of(row).0? {
+        match DecodedRow::of(row).0? {
             RowContent::Cell(id, cell) => self.cells.add(&id, &cell),
-            RowContent::Sealed(key, value) => {
+            RowContent::Encrypted(key, value) => {
                 let unread = || bad_row(Table::Cells, WireFault("a cell is unexpectedly encrypted"));
-                let (id, cell) = self.auditor.as_ref().ok_or_else(unread)?.read_cell(&key, &value)?;
+                let (id, cell) = self.verifier.as_ref().ok_or_else(unread)?.read_cell(&key, &value)?;
                 self.cells.add(&id, &cell);
             }
             RowContent::Mark(replica, seq, _) => self.vector.raise(replica, seq),
-            RowContent::Meta(meta) => self.named = Some((meta.digest, meta.floor.into_iter().collect())),
+            RowContent::Meta(meta) => self.expected = Some((meta.digest, meta.floor.into_iter().collect())),
             RowContent::Record(..) | RowContent::Statement(_) | RowContent::Pinned(_) => {}
-            RowContent::Entry(_) | RowContent::Secret(..) | RowContent::Imports(_) | RowContent::Nothing => {}
+            RowContent::Entry(_) | RowContent::Secret(..) | RowContent::Imports(_) | RowContent::Ignored => {}
         }
         Ok(())
     }
@@ -371,7 +372,7 @@ impl Audit {
     pub fn is_sound(&self) -> bool {
         let known = self.vector.covers(self.cells.context());
         known
-            && match &self.named {
+            && match &self.expected {
                 Some((digest, floor)) => {
                     self.vector.covers(floor) && *digest == store_digest(self.cells.root(), &self.vector)
                 }

@@ -1,56 +1,57 @@
 //! Recovery from a lost, damaged or restored database. Such a database may lack revocations, so the node does not
 //! serve until an unmarked peer has confirmed its state, or the operator has accepted it.
 
-use super::parts::{Held, RestoredKeys};
+use super::parts::{DeferredEffect, RestoredKeys};
 use super::{Fact, Replica};
-use crate::ask::{Change, Revocation};
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, CellId, Subject, Unconfirmed, status};
+use crate::request::{Change, Revocation};
+use crate::state::{Capability, CellId, CutoffSubject, RecoveryMark, status};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
 impl Replica {
-    /// Handles the mark at boot. `put_back` is the time of the backup, on the first boot after a restore.
-    pub(super) fn begin_recovery(&mut self, put_back: Option<Wall>) {
+    /// Handles the mark at boot. `restored` is the time of the backup, on the first boot after a restore.
+    pub(super) fn begin_recovery(&mut self, restored: Option<Wall>) {
         let is_alone = self.journal.head().pinned.is_empty();
-        if let Some(made) = put_back {
-            self.begin_from_backup(made, is_alone);
+        if let Some(backup_time) = restored {
+            self.begin_from_backup(backup_time, is_alone);
         }
         if let Some(cause) = self.recovery.mark() {
             // Only the first boot after the loss finds no record of this node.
-            if cause == Unconfirmed::Lost && !self.journal.durable().nodes.contains_key(&self.keys.node()) {
+            if cause == RecoveryMark::Lost && !self.journal.durable().nodes.contains_key(&self.keys.node()) {
                 self.record_audit_gap("lose_database");
             }
             self.recovery.note_restored_keys(RestoredKeys::of(self.journal.head()));
-            self.journal.hold(Held::Note(Fact::Unconfirmed { cause, is_alone }));
+            self.journal.defer(DeferredEffect::Note(Fact::Unconfirmed { cause, is_alone }));
         }
     }
 
     /// Records that earlier audit entries of this node are missing, so that searches can report it.
     pub(super) fn record_audit_gap(&mut self, action: &'static str) {
         let actor = format!("node {}", self.journal.head().identity.name);
-        self.journal.trail(&AuditEntry { actor, action: action.into(), ..AuditEntry::default() }, self.clock.wall());
+        self.journal
+            .append_audit(&AuditEntry { actor, action: action.into(), ..AuditEntry::default() }, self.clock.wall());
     }
 
     /// No peer can confirm the backup of a lone node, so restoring it implies accepting it.
-    fn begin_from_backup(&mut self, made: Wall, is_alone: bool) {
+    fn begin_from_backup(&mut self, backup_time: Wall, is_alone: bool) {
         // The clock of a new machine may still be wrong. The cutoffs must be kept long enough in any case.
-        let latest = self.clock.last().wall().max(made).max(self.clock.wall());
-        if is_alone && self.recovery.mark() == Some(Unconfirmed::Restored) {
+        let latest = self.clock.last().wall().max(backup_time).max(self.clock.wall());
+        if is_alone && self.recovery.mark() == Some(RecoveryMark::Restored) {
             self.accept_database(latest);
         } else if is_alone {
             self.revoke(Revocation::Everything, latest);
         }
         let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
-        draft.entry.written_ms = Some(made.0);
+        draft.entry.written_ms = Some(backup_time.0);
         self.commit_audit(draft, false);
-        self.journal.hold(Held::Note(Fact::PutBack { made, is_alone }));
+        self.journal.defer(DeferredEffect::Note(Fact::PutBack { made: backup_time, is_alone }));
     }
 
     /// Returns true while the mark keeps this node from serving, which is until its removal is durable.
     pub(super) fn is_recovering(&self) -> bool {
-        let is_marked = self.recovery.mark().is_some_and(Unconfirmed::blocks_serving);
+        let is_marked = self.recovery.mark().is_some_and(RecoveryMark::blocks_serving);
         is_marked || self.journal.durable().is_recovering()
     }
 
@@ -66,13 +67,14 @@ impl Replica {
         if let Some(by) = peer.filter(|_| self.recovery.mark().is_some()) {
             // An acceptance on another node could not revoke the keys that only this database contained.
             let restored = self.recovery.clear_mark();
-            let is_superseded =
-                |keys: &RestoredKeys| self.journal.head().voids(&[Subject::Acceptance], &keys.acceptances);
+            let is_superseded = |keys: &RestoredKeys| {
+                self.journal.head().is_revoked_by_cutoff(&[CutoffSubject::Acceptance], &keys.acceptances)
+            };
             if let Some(keys) = restored.filter(is_superseded) {
                 self.revoke_keys(&keys);
             }
             self.journal.rewrite_record(0);
-            self.journal.hold(Held::Note(Fact::Confirmed { by }));
+            self.journal.defer(DeferredEffect::Note(Fact::Confirmed { by }));
         }
         let view = self.journal.head();
         let is_trusted = match self.supports_recovery() {
@@ -110,7 +112,7 @@ impl Replica {
         self.withdraw_signing_keys(keys);
         for id in &keys.wrapping {
             if self.journal.head().wrapping_keys().any(|(named, _)| named == *id) {
-                self.retire(*id);
+                self.retire_wrapping_key(*id);
             }
         }
     }

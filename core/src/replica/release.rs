@@ -1,64 +1,70 @@
-//! What happens when a write is durable: its view is published, and everything that waited for it is released, in order.
+//! Completes durable writes: publishes their views and releases their deferred effects, in order.
 
-use super::parts::{Basis, Held, Needed, Next, PendingWrite, WaitingCaller};
+use super::parts::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 use super::{CallId, Effect, Fact, Replica, WriteId};
-use crate::ask::{AnyAnswer, Holders, Receipt, Unavailable, WriteConcern};
 use crate::crdt::{Cursor, VersionVector};
 use crate::fault::Reject;
-use crate::gossip::UNHURRIED;
+use crate::gossip::BATCHED_PUSH_DELAY;
+use crate::request::{AnyAnswer, Receipt, RequiredAcks, Unavailable, WriteConcern};
 
 impl Replica {
-    pub(super) fn written(&mut self, id: WriteId) {
-        for PendingWrite { id, view, news, held } in self.journal.written(id) {
+    pub(super) fn on_written(&mut self, id: WriteId) {
+        for PendingWrite { id, view, triggers, deferred } in self.journal.take_durable(id) {
             self.journal.publish(id, view, self.clock.now());
             self.out.push(Effect::Publish(self.journal.durable().clone()));
-            if news.local || (news.merged && self.gossip.relays()) {
+            if triggers.local || (triggers.merged && self.gossip.relays()) {
                 self.gossip.push_within(self.journal.durable().config.gossip.debounce, self.clock.tick());
-            } else if news.unhurried {
-                self.gossip.push_within(UNHURRIED, self.clock.tick());
+            } else if triggers.lazy {
+                self.gossip.push_within(BATCHED_PUSH_DELAY, self.clock.tick());
             }
-            if news.duties {
+            if triggers.upkeep {
                 self.upkeep.schedule(self.clock.tick());
             }
-            held.into_iter().for_each(|held| self.release(held));
+            deferred.into_iter().for_each(|deferred| self.release(deferred));
         }
-        self.judge_readiness();
+        self.update_readiness();
     }
 
     /// Handles a disk failure. This incarnation ends, and everything that waited is refused. No caller had been promised anything.
     pub(super) fn write_failed(&mut self, reason: &str) {
-        let Some(held) = self.journal.fail(reason) else { return };
+        let Some(deferred) = self.journal.fail(reason) else { return };
         self.gossip.stats.persist_errors += 1;
         self.note(Fact::StoreFailed { reason: reason.into() });
-        held.into_iter().for_each(|held| self.refuse(held));
+        deferred.into_iter().for_each(|deferred| self.refuse(deferred));
         self.questions.take_waiting().into_iter().for_each(|waiting| self.answer_waiting(waiting));
-        self.judge_readiness();
+        self.update_readiness();
     }
 
-    /// What is durable leaves.
-    pub(super) fn release(&mut self, held: Held) {
-        match held {
-            Held::Answer { call, answer, concern, basis } => self.answer_or_wait(call, answer, concern, basis),
-            Held::RoundReply { call, peer, nonce, comparison } => self.reply_round(call, peer, nonce, &comparison),
-            Held::RoundEnd { peer, exchange, comparison } => self.end_round(peer, exchange, &comparison),
-            Held::Note(fact) => self.note(fact),
-            Held::LastWord(parting) => self.say_last_word(parting),
+    /// Performs a deferred effect whose write is now durable.
+    pub(super) fn release(&mut self, deferred: DeferredEffect) {
+        match deferred {
+            DeferredEffect::Answer { call, answer, concern, basis } => {
+                self.answer_or_wait(call, answer, concern, basis)
+            }
+            DeferredEffect::RoundReply { call, peer, nonce, comparison } => {
+                self.reply_round(call, peer, nonce, &comparison)
+            }
+            DeferredEffect::RoundEnd { peer, exchange, comparison } => self.end_round(peer, exchange, &comparison),
+            DeferredEffect::Note(fact) => self.note(fact),
+            DeferredEffect::ExpulsionNotice(parting) => self.notify_expelled(parting),
         }
     }
 
     /// Refuses something that waited for a write which can no longer become durable.
-    pub(super) fn refuse(&mut self, held: Held) {
+    pub(super) fn refuse(&mut self, deferred: DeferredEffect) {
         let reason = self.journal.failure().cloned().unwrap_or_else(|| "the database failed".into());
-        match held {
-            Held::Answer { call, .. } => self.answer(call, Err(Unavailable::Down(reason)), Receipt::default()),
-            Held::RoundReply { call, .. } => {
+        match deferred {
+            DeferredEffect::Answer { call, .. } => {
+                self.answer(call, Err(Unavailable::Down(reason)), Receipt::default())
+            }
+            DeferredEffect::RoundReply { call, .. } => {
                 self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
             }
-            Held::RoundEnd { peer, .. } => {
+            DeferredEffect::RoundEnd { peer, .. } => {
                 let config = self.journal.durable().config.clone();
                 self.gossip.failed(peer, &config.gossip, self.clock.tick());
             }
-            Held::Note(_) | Held::LastWord(_) => {}
+            DeferredEffect::Note(_) | DeferredEffect::ExpulsionNotice(_) => {}
         }
     }
 
@@ -66,15 +72,21 @@ impl Replica {
         self.out.push(Effect::Answer { call, answer, receipt });
     }
 
-    /// Sends an answer that is durable here, or lets it wait until enough peers hold its changes. An answer without changes waits
-    /// until they hold everything that it was decided on.
-    fn answer_or_wait(&mut self, call: CallId, answer: Next, concern: Option<WriteConcern>, basis: Basis) {
+    /// Sends a response that is durable here, or defers it until its write concern is met. For a read-only response,
+    /// peers must store all of the state that it was decided on.
+    fn answer_or_wait(
+        &mut self,
+        call: CallId,
+        answer: Continuation,
+        concern: Option<WriteConcern>,
+        basis: ChangeScope,
+    ) {
         let (changed, last_cutoff) = (basis.changed(), basis.last_cutoff);
         let peers = self.gossip.peers.len();
-        let wanted = concern.map_or(0, |concern| self.wanted_holders(concern.holders));
+        let wanted = concern.map_or(0, |concern| self.required_acks(concern.holders));
         let Some(concern) = concern.filter(|_| peers > 0) else {
             let concern_met = wanted == 0;
-            return self.go_on(
+            return self.run_continuation(
                 call,
                 answer,
                 Receipt { changed, held_by: Vec::new(), peers, concern_met, last_cutoff, ..Receipt::default() },
@@ -91,15 +103,15 @@ impl Replica {
         let arrivals = if all || basis.entries { view.entries.arrivals_end() } else { Cursor(0) };
         let record = view.nodes.get(&own.node).filter(|_| all || basis.record).map_or(0, |record| record.version);
         let until = self.clock.tick().after(concern.within);
-        let told = matches!(answer, Next::Decide(_));
+        let needs_peer_entries = matches!(answer, Continuation::Decide(_));
         // A quorum for a sign-in does not wait for the entries of earlier changes.
-        let audit = if told { 0 } else { view.recent_audit.last() };
-        let needed = Needed { vector, arrivals, record, audit, told };
+        let audit = if needs_peer_entries { 0 } else { view.recent_audit.last() };
+        let needed = AckRequirement { vector, arrivals, record, audit, needs_peer_entries };
         self.questions.wait(WaitingCaller { call, answer, last_cutoff, wanted, changed, until, needed });
         self.answer_satisfied();
     }
 
-    /// Sends the answers that need not wait any longer: enough peers hold their changes, or their time is over.
+    /// Sends the responses whose write concern is met or has timed out.
     pub(super) fn answer_satisfied(&mut self) {
         let done = self.questions.take_satisfied(&self.gossip, self.clock.tick());
         done.into_iter().for_each(|waiting| self.answer_waiting(waiting));
@@ -107,7 +119,7 @@ impl Replica {
 
     fn answer_waiting(&mut self, waiting: WaitingCaller) {
         let WaitingCaller { call, answer, last_cutoff, wanted, changed, needed, .. } = waiting;
-        let held_by = needed.holders(&self.gossip);
+        let held_by = needed.acked_peers(&self.gossip);
         let concern_met = held_by.len() >= wanted;
         let receipt = Receipt {
             changed,
@@ -117,23 +129,24 @@ impl Replica {
             last_cutoff,
             ..Receipt::default()
         };
-        self.go_on(call, answer, receipt);
+        self.run_continuation(call, answer, receipt);
     }
 
-    fn go_on(&mut self, call: CallId, next: Next, receipt: Receipt) {
+    fn run_continuation(&mut self, call: CallId, next: Continuation, receipt: Receipt) {
         match next {
-            Next::Answer(answer) => self.answer(call, Ok(answer), receipt),
-            Next::Decide(asked) => self.decide_settled(call, *asked, receipt.concern_met),
+            Continuation::Answer(answer) => self.answer(call, Ok(answer), receipt),
+            Continuation::Decide(pending) => self.decide_settled(call, *pending, receipt.concern_met),
         }
     }
 
-    fn wanted_holders(&self, holders: Holders) -> usize {
+    fn required_acks(&self, holders: RequiredAcks) -> usize {
         let peers = self.gossip.peers.len();
         match holders {
-            Holders::AtLeast(count) => count,
-            Holders::Majority => peers.div_ceil(2),
-            Holders::All => peers,
-            Holders::Reachable => self.gossip.peers.values().filter(|peer| peer.is_reachable()).count(),
+            RequiredAcks::AtLeast(count) => count,
+            // This node also stores the change, so half of its peers, rounded up, complete a majority.
+            RequiredAcks::Majority => peers.div_ceil(2),
+            RequiredAcks::All => peers,
+            RequiredAcks::Reachable => self.gossip.peers.values().filter(|peer| peer.is_reachable()).count(),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::crdt::NodeId;
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::state::EntryKind;
-use crate::wire::message::{Arrival, Message, Nonce};
+use crate::wire::message::{Message, Nonce, WireEntry};
 
 fn is_statement(kind: u8) -> bool {
     kind == EntryKind::STATEMENT.0
@@ -20,7 +20,7 @@ impl Replica {
     pub(super) fn membership_message(&self, answers: Option<Nonce>) -> Message {
         let entries = &self.journal.durable().entries;
         let arrivals = entries.range(all_statements()).filter_map(|(id, expiry)| {
-            Some(Arrival { kind: id.kind, id: id.id, expiry, value: entries.get(id)?.clone() })
+            Some(WireEntry { kind: id.kind, id: id.id, expiry, value: entries.get(id)?.clone() })
         });
         Message {
             // No receiver knows this base, so the message states nothing about this node's cells.
@@ -42,7 +42,7 @@ impl Replica {
         let frame = reply.and_then(|reply| self.seal_message(from, Purpose::SyncReply, &reply));
         self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::Unavailable) });
         let is_refused = !message.is_membership_only;
-        self.take_membership(from, message);
+        self.merge_membership(from, message);
         // The peer is running, and random selection may take many rounds to reach it.
         if is_refused && self.unanswered_peers().any(|peer| peer == from) {
             let now = self.clock.tick();
@@ -51,11 +51,11 @@ impl Replica {
     }
 
     /// Merges the membership statements of a message, and ignores the rest.
-    pub(super) fn take_membership(&mut self, from: NodeId, mut message: Message) {
+    pub(super) fn merge_membership(&mut self, from: NodeId, mut message: Message) {
         let is_whole_list = message.is_membership_only && message.arrivals.len() < MAX_ARRIVALS_PER_FRAME;
         message.arrivals.retain(|arrival| is_statement(arrival.kind.0));
-        self.take_arrivals(from, message.arrivals);
-        if self.journal.take_roster_news() {
+        self.merge_entries(from, message.arrivals);
+        if self.journal.take_roster_changed() {
             self.refresh_roster();
         }
         let entries = &self.journal.head().entries;

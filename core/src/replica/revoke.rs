@@ -1,11 +1,11 @@
 //! Writes cutoffs, and the revocations that the replica makes without a request.
 
 use super::Replica;
-use super::parts::Basis;
-use crate::ask::{Change, Revocation};
+use super::parts::ChangeScope;
 use crate::config::CUTOFF_TTL;
 use crate::crdt::{NodeId, ReplicaId};
-use crate::state::{EntryId, Names};
+use crate::request::{Change, Revocation};
+use crate::state::{CutoffVector, EntryId};
 use crate::time::Wall;
 
 impl Replica {
@@ -14,7 +14,7 @@ impl Replica {
         for change in Change::revoke(revocation, self.journal.head()) {
             match change {
                 Change::CutOff(entry) => _ = self.cut_off(entry, from.after(CUTOFF_TTL)),
-                change => self.change(change, &mut Default::default()),
+                change => self.apply_change(change, &mut Default::default()),
             }
         }
     }
@@ -33,7 +33,7 @@ impl Replica {
     }
 
     /// Writes a cutoff that a request asks for, and notes its number for the receipt.
-    pub(super) fn cut_off_for_request(&mut self, node: NodeId, entry: EntryId, basis: &mut Basis) {
+    pub(super) fn cut_off_for_request(&mut self, node: NodeId, entry: EntryId, basis: &mut ChangeScope) {
         let author = ReplicaId { node, ..self.journal.replica_id() };
         if let Some(number) = self.write_cutoff(author, entry, self.clock.wall().after(CUTOFF_TTL)) {
             (basis.entries, basis.last_cutoff) = (true, number.max(basis.last_cutoff));
@@ -42,8 +42,8 @@ impl Replica {
 
     /// Only the greatest number of an author counts, so each exceeds the last one, even if the clock went back.
     fn write_cutoff(&mut self, author: ReplicaId, entry: EntryId, expiry: Wall) -> Option<u64> {
-        let known = self.journal.head().entries.get(&entry).and_then(Names::read).unwrap_or_default();
+        let known = self.journal.head().entries.get(&entry).and_then(CutoffVector::read).unwrap_or_default();
         let number = self.clock.stamp().0.max(known.0.get(author).saturating_add(1));
-        self.journal.add_entry(expiry, entry, Names::one(author, number).write(), true).then_some(number)
+        self.journal.add_entry(expiry, entry, CutoffVector::one(author, number).write(), true).then_some(number)
     }
 }

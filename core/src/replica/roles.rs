@@ -1,7 +1,7 @@
 //! Announces and stores the role groups that this node applies.
 
 use super::Replica;
-use crate::ask::Change;
+use crate::request::Change;
 use crate::state::RoleGroups;
 
 impl Replica {
@@ -12,7 +12,7 @@ impl Replica {
             self.journal.rewrite_record(0);
         }
         if let Some(change) = due.and_then(|groups| Change::put(RoleGroups::ID, &groups).ok()) {
-            self.change(change, &mut Default::default());
+            self.apply_change(change, &mut Default::default());
         }
     }
 }

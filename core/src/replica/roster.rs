@@ -1,5 +1,5 @@
-//! Applies the roster: this node talks to all members and to nobody who was expelled, and takes over the members that a
-//! leaving node had vouched for.
+//! Applies membership changes: pins every member, unpins expelled nodes, and signs new admissions for the members
+//! that a leaving node had invited.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,14 +15,14 @@ use crate::time::Wall;
 use crate::wire::row;
 
 /// How long a statement is kept. It is renewed before that time is over, so it lasts as long as the cluster.
-const REMEMBERED: Duration = Duration::from_secs(390 * DAY_S);
-const RENEWED_BEFORE: Duration = Duration::from_secs(300 * DAY_S);
+const STATEMENT_TTL: Duration = Duration::from_secs(390 * DAY_S);
+const RENEWAL_MARGIN: Duration = Duration::from_secs(300 * DAY_S);
 const DAY_S: u64 = 24 * 3600;
 
 /// The reason why a node cannot determine its cluster key. It does not start then: without a cluster key it would accept frames of expelled
 /// nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Doubt {
+pub enum ClusterKeyError {
     /// The cluster key is missing, and the known statements about members are signed by several keys.
     #[error(
         "the file is missing, and the stored membership statements are signed by several cluster keys: copy it \
@@ -41,8 +41,8 @@ pub enum Doubt {
          this one so that the node recreates it"
     )]
     Foreign,
-    /// This node is a member of a cluster, but both its database and its peers are missing. It could get its data from nobody, and would
-    /// serve as if there were none.
+    /// This node belongs to a cluster, but has neither a database nor peers. It could not recover its data, and would
+    /// serve an empty state.
     #[error(
         "this file and the database are both missing, but this node has joined a cluster: restore one of them, or \
          start the node with --join and a new invitation"
@@ -54,31 +54,31 @@ pub enum Doubt {
 /// the cluster key's own statements verify with their author as the cluster key. `None` if the node never had one.
 ///
 /// # Errors
-/// See [`Doubt`].
+/// See [`ClusterKeyError`].
 pub fn cluster_key(
-    told: Option<&(PublicPoint, Vec<Vec<u8>>)>,
+    configured: Option<&(PublicPoint, Vec<Vec<u8>>)>,
     statements: &[Vec<u8>],
     own: NodeId,
     crypto: &Crypto,
-) -> Result<Option<PublicPoint>, Doubt> {
+) -> Result<Option<PublicPoint>, ClusterKeyError> {
     let read = |statements: &[Vec<u8>]| -> Vec<Statement> {
         statements.iter().filter_map(|bytes| Statement::from_bytes(bytes)).collect()
     };
-    let held = read(statements);
-    if let Some((key, said)) = told {
-        let is_known = held.is_empty() || held.iter().any(|one| one.author == *key && one.is_signed(crypto, key));
-        return match is_known || Roster::of(*key, &read(said), crypto).is_member(own) {
+    let stored = read(statements);
+    if let Some((key, statement)) = configured {
+        let is_known = stored.is_empty() || stored.iter().any(|one| one.author == *key && one.is_signed(crypto, key));
+        return match is_known || Roster::of(*key, &read(statement), crypto).is_member(own) {
             true => Ok(Some(*key)),
-            false => Err(Doubt::Foreign),
+            false => Err(ClusterKeyError::Foreign),
         };
     }
-    let signed = held.iter().filter(|one| one.is_signed(crypto, &one.author)).map(|one| one.author);
+    let signed = stored.iter().filter(|one| one.is_signed(crypto, &one.author)).map(|one| one.author);
     let mut keys: BTreeSet<PublicPoint> = signed.collect();
     match (keys.pop_first(), keys.is_empty()) {
         (Some(key), true) => Ok(Some(key)),
-        (Some(_), false) => Err(Doubt::Several),
-        (None, _) if held.is_empty() => Ok(None),
-        (None, _) => Err(Doubt::Unsigned),
+        (Some(_), false) => Err(ClusterKeyError::Several),
+        (None, _) if stored.is_empty() => Ok(None),
+        (None, _) => Err(ClusterKeyError::Unsigned),
     }
 }
 
@@ -88,7 +88,7 @@ pub(super) fn with_cluster_key(
     statements: &[Vec<u8>],
     own: NodeId,
     crypto: &Crypto,
-) -> Result<Arc<Config>, Doubt> {
+) -> Result<Arc<Config>, ClusterKeyError> {
     let key = cluster_key(config.cluster_key.as_ref(), statements, own, crypto)?;
     if let Some(key) = key.filter(|_| config.cluster_key.is_none() && !mutants::on(Mutant::LostKeyMissed)) {
         Arc::make_mut(&mut config).cluster_key = Some((key, Vec::new()));
@@ -99,50 +99,55 @@ pub(super) fn with_cluster_key(
 impl Replica {
     /// Builds the roster from the state on disk. A known cluster key is kept even if a new configuration has none.
     pub(super) fn begin_roster(&mut self) {
-        let told = self.journal.head().config.cluster_key.as_ref().map(|(key, _)| *key);
-        let key = told.or(self.journal.head().roster.key().copied());
+        let configured = self.journal.head().config.cluster_key.as_ref().map(|(key, _)| *key);
+        let key = configured.or(self.journal.head().roster.key().copied());
         let roster = Arc::new(self.read_roster(&Roster::new(key)));
         self.journal.begin_roster(roster);
     }
 
     fn read_roster(&self, before: &Roster) -> Roster {
         let entries = self.journal.head().entries.range(all_statements());
-        let held = entries.filter_map(|(id, _)| Some((id, self.journal.head().entries.get(id)?)));
-        before.read(held, &self.crypto)
+        let stored = entries.filter_map(|(id, _)| Some((id, self.journal.head().entries.get(id)?)));
+        before.read(stored, &self.crypto)
     }
 
     /// Adds the statements of the configuration, and those that were stored with the identity, to the state.
-    pub(super) fn take_up_statements(&mut self) {
+    pub(super) fn load_statements(&mut self) {
         let Some(key) = self.journal.head().roster.key().copied() else { return };
         let statements =
             self.journal.head().config.cluster_key.clone().map(|(_, statements)| statements).unwrap_or_default();
-        let beside = self.members.take_statements();
-        for statement in beside.iter().filter_map(|bytes| Statement::from_bytes(bytes)) {
+        let stored = self.members.take_statements();
+        for statement in stored.iter().filter_map(|bytes| Statement::from_bytes(bytes)) {
             if statement.author != key && statement.is_signed(&self.crypto, &key) {
                 self.members.note_admission(statement.entry().0.id);
             }
         }
-        for statement in statements.iter().chain(&beside).filter_map(|bytes| Statement::from_bytes(bytes)) {
+        for statement in statements.iter().chain(&stored).filter_map(|bytes| Statement::from_bytes(bytes)) {
             if !self.journal.head().entries.contains(&statement.entry().0) && statement.is_signed(&self.crypto, &key)
             {
-                self.take_statement(&statement);
+                self.add_statement(&statement);
             }
         }
         self.refresh_roster();
     }
 
     /// Makes a statement in this node's name, unless no cluster key is known here.
-    pub(super) fn say(&mut self, word: StatementKind, subject: NodeId, invitation: Option<[u8; 16]>) -> bool {
+    pub(super) fn sign_statement(
+        &mut self,
+        kind: StatementKind,
+        subject: NodeId,
+        invitation: Option<[u8; 16]>,
+    ) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
         let made = self.clock.wall().max(self.journal.head().roster.since());
-        let statement = Statement::sign(self.keys.signer(), key, (word, subject), invitation, made);
-        self.take_statement(&statement)
+        let statement = Statement::sign(self.keys.signer(), key, (kind, subject), invitation, made);
+        self.add_statement(&statement)
     }
 
     /// Adds a statement whose signature was verified.
-    pub(super) fn take_statement(&mut self, statement: &Statement) -> bool {
+    pub(super) fn add_statement(&mut self, statement: &Statement) -> bool {
         let (id, value) = statement.entry();
-        self.journal.add_entry(remembered_until(self.clock.wall()), id, value, true)
+        self.journal.add_entry(statement_expiry(self.clock.wall()), id, value, true)
     }
 
     /// Signs an invitation for the owner of the key with this id.
@@ -161,19 +166,19 @@ impl Replica {
 
     /// Keeps the statements of the cluster key among the pinned peers too, because these survive the loss of the database. So an expelled
     /// node stays excluded.
-    fn keep_beside(&mut self, before: &Roster, after: &Roster) {
+    fn store_key_statements(&mut self, before: &Roster, after: &Roster) {
         for (id, _) in before.by_key().filter(|(id, _)| !after.has(*id)) {
             self.journal.put(Table::Pinned, row::statement_key(id), None);
         }
-        let news = after.by_key().filter(|(id, _)| !before.has(*id) && !mutants::on(Mutant::ExpulsionForgotten));
-        for (id, said) in news {
-            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&said.to_bytes())));
+        let added = after.by_key().filter(|(id, _)| !before.has(*id) && !mutants::on(Mutant::ExpulsionForgotten));
+        for (id, statement) in added {
+            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&statement.to_bytes())));
         }
     }
 
     /// Stores the admissions of this node, its pinned peers and their inviters with the pins. After the loss of the database they may be
     /// the only evidence that a pinned peer depends on an inviter, whose expulsion must unpin it.
-    fn keep_admissions(&mut self) {
+    fn store_admissions(&mut self) {
         if mutants::on(Mutant::ExpulsionForgotten) {
             return;
         }
@@ -188,8 +193,8 @@ impl Replica {
             return;
         }
         // Each chain starts at a statement of the cluster key, which is not stored yet if it arrived before the key was known.
-        for (id, said) in admissions.into_iter().chain(roster.by_key()) {
-            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&said.to_bytes())));
+        for (id, statement) in admissions.into_iter().chain(roster.by_key()) {
+            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&statement.to_bytes())));
         }
     }
 
@@ -198,81 +203,83 @@ impl Replica {
         let before = self.journal.head().roster.clone();
         let after = self.read_roster(&before);
         let own = self.keys.node();
-        let fallen = before.members().filter(|node| !after.is_member(*node));
+        let removed = before.members().filter(|node| !after.is_member(*node));
         // Pins outlive the database, so a pinned node can lose its membership without ever having been in `before`.
-        let unvouched: BTreeSet<NodeId> = after.fallen().collect();
-        let is_excluded = |node: &NodeId| after.is_out(*node) || unvouched.contains(node);
+        let unvouched: BTreeSet<NodeId> = after.orphaned().collect();
+        let is_excluded = |node: &NodeId| after.is_removed(*node) || unvouched.contains(node);
         let out = self.journal.head().pinned.keys().copied().filter(is_excluded);
-        let gone: BTreeSet<NodeId> = fallen.chain(out).filter(|node| *node != own).collect();
+        let gone: BTreeSet<NodeId> = removed.chain(out).filter(|node| *node != own).collect();
         if after == *before && gone.is_empty() {
             self.pin_members();
-            return self.keep_admissions();
+            return self.store_admissions();
         }
-        self.keep_beside(&before, &after);
+        self.store_key_statements(&before, &after);
         for node in after.members().filter(|node| !before.is_member(*node) && *node != own) {
             self.note(Fact::Joined { node });
         }
-        if let Some([one, other]) = after.doubled().filter(|_| after.doubled() != before.doubled()) {
+        if let Some([one, other]) =
+            after.duplicate_invitees().filter(|_| after.duplicate_invitees() != before.duplicate_invitees())
+        {
             self.note(Fact::InvitedTwice { one, other });
         }
         self.journal.set_roster(Arc::new(after));
-        gone.into_iter().for_each(|node| self.part_with(node));
+        gone.into_iter().for_each(|node| self.remove_peer(node));
         self.journal.touch_keys(); // Whose keys count has changed.
         self.pin_members();
-        self.keep_admissions();
-        self.judge_readiness();
+        self.store_admissions();
+        self.update_readiness();
     }
 
     /// Pins every member whose record is here.
     fn pin_members(&mut self) {
         let own = self.keys.node();
-        let unmet = |node: &NodeId| *node != own && !self.journal.head().pinned.contains_key(node);
-        let unmet: Vec<NodeId> = self.journal.head().roster.members().filter(unmet).collect();
-        for node in unmet {
+        let unpinned = |node: &NodeId| *node != own && !self.journal.head().pinned.contains_key(node);
+        let unpinned: Vec<NodeId> = self.journal.head().roster.members().filter(unpinned).collect();
+        for node in unpinned {
             let Some(record) = self.journal.head().nodes.get(&node).cloned() else { continue };
             let peer = PinnedPeer::new(node, record.gossip_key, record.kem_key.clone(), record.address.clone());
-            self.gossip.meet(node, &record.address, self.clock.tick());
+            self.gossip.add_peer(node, &record.address, self.clock.tick());
             self.journal.put_pinned(Arc::new(peer));
         }
     }
 
     /// Removes a node from the peers.
-    fn part_with(&mut self, node: NodeId) {
+    fn remove_peer(&mut self, node: NodeId) {
         if self.drop_pinned(node) {
             self.gossip.peers.remove(&node);
             self.gossip.stats.alarms.remove(&node);
-            self.questions.note_lost(node, false);
+            self.questions.note_round_failed(node, false);
         }
         self.note(Fact::Parted { node });
     }
 
     /// Vouches for the members that a leaving node had vouched for, and renews statements before they expire.
-    pub(super) fn keep_roster(&mut self) {
+    pub(super) fn maintain_roster(&mut self) {
         let own = self.keys.node();
-        if self.journal.head().roster.key().is_none() || self.journal.head().roster.is_out(own) {
+        if self.journal.head().roster.key().is_none() || self.journal.head().roster.is_removed(own) {
             return;
         }
         let roster = self.journal.head().roster.clone();
         for node in roster.asked_to_take_over(own) {
             let invitation = roster.invitation_of(node);
-            self.say(StatementKind::Admit, node, invitation);
+            self.sign_statement(StatementKind::Admit, node, invitation);
         }
-        let latest = self.clock.wall().after(RENEWED_BEFORE);
+        let latest = self.clock.wall().after(RENEWAL_MARGIN);
         let counts = |id: &EntryId| roster.has(id.id);
-        let ending = self.journal.head().entries.range(all_statements());
-        let ending = ending.filter(|(id, expiry)| *expiry < latest && counts(id));
-        let ending: Vec<EntryId> = ending.map(|(id, _)| *id).collect();
-        for id in ending {
+        let expiring = self.journal.head().entries.range(all_statements());
+        let expiring = expiring.filter(|(id, expiry)| *expiry < latest && counts(id));
+        let expiring: Vec<EntryId> = expiring.map(|(id, _)| *id).collect();
+        for id in expiring {
             let value = self.journal.head().entries.get(&id).cloned().unwrap_or_default();
-            self.journal.add_entry(remembered_until(self.clock.wall()), id, value, false);
+            self.journal.add_entry(statement_expiry(self.clock.wall()), id, value, false);
         }
     }
 }
 
 /// The new expiry of a statement. It is rounded to a month, so that nodes do not keep renewing what others have just renewed.
-fn remembered_until(now: Wall) -> Wall {
+fn statement_expiry(now: Wall) -> Wall {
     let month_ms = 30 * DAY_S * 1000;
-    Wall(now.0 / month_ms * month_ms).after(REMEMBERED)
+    Wall(now.0 / month_ms * month_ms).after(STATEMENT_TTL)
 }
 
 pub(super) fn all_statements() -> std::ops::RangeInclusive<EntryId> {

@@ -5,23 +5,23 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use super::parts::last_use;
+use super::parts::last_token_expiry_of;
 use crate::admission;
 use crate::crypto::Crypto;
 use crate::keys::thumbprint;
 use crate::state::{KeyStage, NodeRecord, PublishedKey, TokenKey, View};
 
 /// The keys that verify tokens on this view; `None` if the view already has exactly these keys.
-pub(super) fn changed(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, Arc<TokenKey>>> {
+pub(super) fn rebuild(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, Arc<TokenKey>>> {
     let mut union: Vec<Arc<TokenKey>> = Vec::with_capacity(view.token_keys.len() + 1);
-    let counts = |record: &&Arc<NodeRecord>| admission::may_sign_tokens(view, record);
-    let former = view.former.values().filter(counts).flat_map(|record| {
+    let may_sign = |record: &&Arc<NodeRecord>| admission::may_sign_tokens(view, record);
+    let former = view.former.values().filter(may_sign).flat_map(|record| {
         record.token_keys.iter().map(|key| {
-            let stage = KeyStage::Retiring(last_use(view, record, key));
+            let stage = KeyStage::Retiring(last_token_expiry_of(view, record, key));
             (record.node, Cow::Owned(PublishedKey { stage, ..key.clone() }))
         })
     });
-    let current = view.nodes.values().filter(counts);
+    let current = view.nodes.values().filter(may_sign);
     let current = current.flat_map(|record| record.token_keys.iter().map(|key| (record.node, Cow::Borrowed(key))));
     for (owner, published) in former.chain(current).filter(|(_, key)| !view.key_is_withdrawn(&key.kid)) {
         let known = view.token_keys.get(&published.kid);
@@ -31,6 +31,7 @@ pub(super) fn changed(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, A
         }
         let verifier = match known.filter(|known| known.published.public == published.public) {
             Some(known) => Some(known.verifier.clone()),
+            // A key ID must be the key's thumbprint, so that no node can publish its own key under another key's ID.
             None if thumbprint(&published.public) != *published.kid => None,
             None => crypto.jws_verifier(&published.public),
         };

@@ -4,7 +4,7 @@
 
 use sha2::{Digest as _, Sha256};
 
-use super::parts::{Fetch, Freshness, Rejected, sealing};
+use super::parts::{Freshness, KeyFetch, RejectedFrame, encryption_key_index};
 use super::{CallId, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::config::MAX_WRAPPING_KEYS;
 use crate::crdt::NodeId;
@@ -26,7 +26,7 @@ fn wrapping_key_id(secret: &Secret32) -> WrappingKeyId {
 impl Replica {
     /// Creates a wrapping key if this node has none, and no peer that may have one.
     pub(super) fn mint_first_wrapping_key(&mut self) {
-        if self.wrapping.lacks_first(&self.situation()) {
+        if self.wrapping.must_create_key(&self.context()) {
             let secret = self.crypto.bytes::<32>();
             self.add_wrapping_key(secret, "minted");
         }
@@ -42,9 +42,9 @@ impl Replica {
             let value = Value::of(&meta).expect("a time is within all bounds");
             self.write(CellId::of::<WrappingKeyMeta>(id.to_string()), value);
         }
-        let fresh = !self.wrapping.holds(id);
+        let fresh = !self.wrapping.contains(id);
         if fresh {
-            self.keep_wrapping_key(id, secret, how);
+            self.store_wrapping_key(id, secret, how);
             self.journal.rewrite_record(0);
         }
         (!known, fresh)
@@ -54,19 +54,22 @@ impl Replica {
     pub(super) fn replace_wrapping_keys(&mut self) {
         let former: Vec<WrappingKeyId> = self.journal.head().wrapping_keys().map(|(id, _)| id).collect();
         self.add_wrapping_key(self.crypto.bytes::<32>(), "set");
-        former.into_iter().filter(|_| !mutants::on(Mutant::FormerWrappingKept)).for_each(|id| self.retire(id));
+        former
+            .into_iter()
+            .filter(|_| !mutants::on(Mutant::FormerWrappingKept))
+            .for_each(|id| self.retire_wrapping_key(id));
         self.refresh_wrapping();
     }
 
     /// Removes the id of a wrapping key from the replicated state.
-    pub(super) fn retire(&mut self, id: WrappingKeyId) {
+    pub(super) fn retire_wrapping_key(&mut self, id: WrappingKeyId) {
         self.remove(CellId::of::<WrappingKeyMeta>(id.to_string()));
         self.note(Fact::WrappingKey { id: id.to_string(), how: "retired" });
     }
 
-    fn keep_wrapping_key(&mut self, id: WrappingKeyId, secret: Secret32, how: &'static str) {
+    fn store_wrapping_key(&mut self, id: WrappingKeyId, secret: Secret32, how: &'static str) {
         self.journal.put_secret(row::wrapping_secret_key(&id.0), Some(&secret[..]));
-        self.wrapping.hold(id, secret);
+        self.wrapping.insert(id, secret);
         self.note(Fact::WrappingKey { id: id.to_string(), how });
         self.refresh_wrapping();
     }
@@ -80,33 +83,33 @@ impl Replica {
 
     /// Chooses the key that encrypts new cookies.
     pub(super) fn choose_sealing(&mut self) {
-        let sealing = sealing(&self.situation());
+        let sealing = encryption_key_index(&self.context());
         self.journal.choose_sealing(sealing);
     }
 
     /// Maintenance: fetches missing keys, and retires those that no cookie can need any more.
     pub(super) fn maintain_wrapping_keys(&mut self) {
         let now = self.clock.tick();
-        if self.journal.has_renamed_wrapping() {
+        if self.journal.wrapping_keys_changed() {
             self.refresh_wrapping(); // The current event has changed which keys are named.
         }
-        self.wrapping.give_up_late(now);
+        self.wrapping.expire_fetches(now);
         if self.wrapping.take_announcement(now) && !mutants::on(Mutant::WrappingKeyUnannounced) {
-            self.journal.restate_record();
+            self.journal.rewrite_record_lazily();
         }
         self.choose_sealing();
         self.retire_wrapping_keys();
-        self.fetch_wrapping_keys(self.wrapping.wanting(now));
+        self.fetch_wrapping_keys(self.wrapping.keys_to_fetch(now));
         self.mint_first_wrapping_key();
-        self.judge_readiness();
+        self.update_readiness();
     }
 
     /// Requests a key if this node lacks it. Returns true if a request for the key is open.
     pub(super) fn fetch_wrapping_key(&mut self, id: WrappingKeyId) -> bool {
-        if self.wrapping.is_wanting(id, self.clock.tick()) {
+        if self.wrapping.should_fetch(id, self.clock.tick()) {
             self.fetch_wrapping_keys(vec![id]);
         }
-        self.wrapping.is_under_way(id)
+        self.wrapping.is_in_flight(id)
     }
 
     /// Requests keys from peers. Each key is requested from one peer whose record names it.
@@ -116,11 +119,12 @@ impl Replica {
         }
         for node in self.gossip.ask_now(usize::MAX) {
             let Some(record) = self.journal.head().nodes.get(&node) else { continue };
-            let (mut held, others): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| record.wrapping.contains(id));
+            let (mut available, others): (Vec<_>, Vec<_>) =
+                ids.into_iter().partition(|id| record.wrapping.contains(id));
             ids = others;
-            ids.extend(held.split_off(held.len().min(MAX_WRAPPING_KEYS)));
-            if !held.is_empty() {
-                self.ask_for_wrapping_keys(node, held);
+            ids.extend(available.split_off(available.len().min(MAX_WRAPPING_KEYS)));
+            if !available.is_empty() {
+                self.ask_for_wrapping_keys(node, available);
             }
         }
     }
@@ -131,15 +135,15 @@ impl Replica {
         let (Some((frame, _)), Some(to)) = (question, self.destination(node)) else {
             return;
         };
-        let exchange = self.gossip.name_exchange();
+        let exchange = self.gossip.next_exchange_id();
         let until = now.after(self.journal.durable().config.gossip.round_timeout);
-        self.wrapping.begin_fetch(exchange, Fetch { ids, node, until }, now);
+        self.wrapping.begin_fetch(exchange, KeyFetch { ids, node, until }, now);
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::WrappingKey, frame });
     }
 
     /// Answers a peer's request with the keys that this node has, encrypted to the peer's KEM key.
-    pub(super) fn answer_wrapping_question(&mut self, call: CallId, from: NodeId, packet: &Packet) {
-        let refuse = |reason| Rejected { from: Some(from), reason, proven: Some(packet.nonce) };
+    pub(super) fn on_wrapping_key_request(&mut self, call: CallId, from: NodeId, packet: &Packet) {
+        let refuse = |reason| RejectedFrame { from: Some(from), reason, proven: Some(packet.nonce) };
         let mut ids = match message::decode_wrapping_question(&packet.body) {
             Ok(ids) => ids,
             Err(reason) => return self.refuse_frame(call, &refuse(reason)),
@@ -150,21 +154,22 @@ impl Replica {
         }
         ids.truncate(allowed);
         let durable = self.journal.durable().clone();
-        let held: Vec<_> = ids.iter().filter_map(|id| durable.wrapping.get(*id)).map(|key| &key.secret).collect();
-        let frame = self.seal(from, Purpose::WrappingKey, message::encode_wrapping_answer(&held));
+        let available: Vec<_> =
+            ids.iter().filter_map(|id| durable.wrapping.get(*id)).map(|key| &key.secret).collect();
+        let frame = self.seal(from, Purpose::WrappingKey, message::encode_wrapping_answer(&available));
         let frame = frame.map(|(frame, _)| frame);
         self.out.push(Effect::Reply { call, outcome: frame.ok_or(Reject::NotAdmitted) });
     }
 
     /// Handles the answer to a request. A key is accepted only if its id was requested.
-    pub(super) fn wrapping_keys_returned(&mut self, exchange: ExchangeId, bytes: &[u8]) {
-        let Some(Fetch { mut ids, node, .. }) = self.wrapping.end_fetch(exchange) else {
+    pub(super) fn on_wrapping_key_reply(&mut self, exchange: ExchangeId, bytes: &[u8]) {
+        let Some(KeyFetch { mut ids, node, .. }) = self.wrapping.end_fetch(exchange) else {
             return;
         };
         let opened = match self.open(bytes, &[Purpose::WrappingKey], Freshness::Clock) {
             Ok(opened) if opened.from == node => opened,
             Ok(opened) => {
-                let rejected = Rejected { from: Some(opened.from), reason: Reject::Mismatched, proven: None };
+                let rejected = RejectedFrame { from: Some(opened.from), reason: Reject::Mismatched, proven: None };
                 self.wrapping_fetch_failed(&ids);
                 return self.count_reject(&rejected);
             }
@@ -177,7 +182,7 @@ impl Replica {
             let id = wrapping_key_id(&secret);
             if let Some(asked) = ids.iter().position(|asked| *asked == id) {
                 ids.swap_remove(asked);
-                self.keep_wrapping_key(id, secret, "fetched");
+                self.store_wrapping_key(id, secret, "fetched");
                 self.wrapping.note_fetched(self.clock.tick());
                 self.questions.note_wrapping_key(id);
             }
@@ -185,7 +190,7 @@ impl Replica {
         self.wrapping_fetch_failed(&ids);
     }
 
-    pub(super) fn wrapping_fetch_broke_off(&mut self, exchange: ExchangeId) {
+    pub(super) fn abort_wrapping_fetch(&mut self, exchange: ExchangeId) {
         if let Some(fetch) = self.wrapping.end_fetch(exchange) {
             self.wrapping_fetch_failed(&fetch.ids);
         }
@@ -199,9 +204,9 @@ impl Replica {
 
     /// Removes the keys that nothing needs any more, and their names.
     fn retire_wrapping_keys(&mut self) {
-        let outlived = self.wrapping.take_outlived(self.journal.head(), self.clock.wall());
-        outlived.into_iter().for_each(|id| self.retire(id));
-        for id in self.wrapping.take_nameless(self.journal.durable()) {
+        let expired = self.wrapping.take_expired(self.journal.head(), self.clock.wall());
+        expired.into_iter().for_each(|id| self.retire_wrapping_key(id));
+        for id in self.wrapping.take_unreferenced(self.journal.durable()) {
             self.journal.put_secret(row::wrapping_secret_key(&id.0), None);
         }
     }

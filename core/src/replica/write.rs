@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::Replica;
-use super::expulsion_notice::Parting;
-use super::parts::{Closed, Held};
+use super::expulsion_notice::ExpelledPeer;
+use super::parts::{CloseOutcome, DeferredEffect};
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
 use crate::state::{CellId, Value};
@@ -60,7 +60,7 @@ impl Replica {
         {
             return;
         }
-        let (acknowledged, before) = (self.held_by_all().unwrap_or_default(), self.clock.wall().before(MARKER_TTL));
+        let (acknowledged, before) = (self.stable_vector().unwrap_or_default(), self.clock.wall().before(MARKER_TTL));
         let due = view
             .marked_cells()
             .take(PURGE_BATCH)
@@ -74,14 +74,14 @@ impl Replica {
     pub(super) fn drop_pinned(&mut self, node: NodeId) -> bool {
         let Some(peer) = self.journal.drop_pinned(node) else { return false };
         if let Some(to) = self.destination(node) {
-            self.journal.hold(Held::LastWord(Parting { peer, to }));
+            self.journal.defer(DeferredEffect::ExpulsionNotice(ExpelledPeer { peer, to }));
         }
         true
     }
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
     pub(super) fn close_write(&mut self) {
-        if self.journal.take_roster_news() {
+        if self.journal.take_roster_changed() {
             self.refresh_roster();
         }
         while let Some(rewrite) = self.journal.take_rewrite() {
@@ -95,9 +95,13 @@ impl Replica {
             ..Meta::default()
         };
         let draft = match self.journal.close(local) {
-            Closed::Free(held) => return held.into_iter().for_each(|held| self.release(held)),
-            Closed::Refused(held) => return held.into_iter().for_each(|held| self.refuse(held)),
-            Closed::Draft(draft) => draft,
+            CloseOutcome::Unchanged(deferred) => {
+                return deferred.into_iter().for_each(|deferred| self.release(deferred));
+            }
+            CloseOutcome::Refused(deferred) => {
+                return deferred.into_iter().for_each(|deferred| self.refuse(deferred));
+            }
+            CloseOutcome::Draft(draft) => draft,
         };
         if draft.keys {
             self.refresh_keys();
@@ -107,7 +111,7 @@ impl Replica {
         } else if draft.sealing {
             self.choose_sealing();
         }
-        let write = self.journal.enter(draft);
+        let write = self.journal.submit(draft);
         self.out.push(write);
     }
 }

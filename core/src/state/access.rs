@@ -1,5 +1,5 @@
-//! Access rules of apps: which people may use which app. The rule of an app and each denial have their own cells, so an edit of the app's
-//! name never restores an older rule.
+//! Decides which users may use an app. An app's access rule and each denial have their own cells, so editing the
+//! app's name never restores an older rule.
 
 use std::collections::BTreeSet;
 
@@ -8,20 +8,20 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::text::{check_name, check_text};
-use super::{Client, Collection, Member, NodeRecord, Sub, View};
+use super::{Client, Collection, CollectionValue, NodeRecord, Sub, View};
 use crate::codec;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
-/// Groups of one rule.
+/// The maximum number of groups in one rule.
 const MAX_GROUPS: usize = 128;
-/// Separates person and client in the id of a denial.
-const BETWEEN: char = '\u{1f}';
+/// Separates the subject identifier and the client ID in a denial's cell ID.
+const SEPARATOR: char = '\u{1f}';
 
-/// The collections that restrict access. A build that does not know one lets everybody in, so the record of each node lists the ones that
-/// it enforces.
+/// The collections that restrict access. A build that does not know one of them admits every user, so each node's
+/// record lists those that it enforces.
 pub const RESTRICTIONS: [Collection; 2] = [AppRule::COLLECTION, AppDenial::COLLECTION];
 
 /// An app's access rule, stored under its client ID. Without a rule, all users may use the app.
@@ -60,51 +60,52 @@ pub enum SecondFactor {
     Required,
 }
 
-/// Keeps one person out of one app. It names the person by their subject identifier, since somebody else may get their login name later. If
-/// a denial and its removal are written at the same time, the denial wins.
+/// Denies one user access to one app. It is keyed by subject identifier, because the login name may be reassigned. A
+/// denial wins over its concurrent removal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct AppDenial {
-    /// The login name that the person had.
+    /// The user's login name when the denial was created.
     #[n(0)]
     pub user: String,
-    /// The actor who made the denial, as the audit trail names them.
+    /// The actor who created the denial, as named in the audit log.
     #[n(1)]
     pub by: String,
 }
 
-/// Why somebody may not use an app.
+/// Why a user may not use an app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DenialReason {
-    /// Nobody has this login name.
+    /// No user has this login name.
     Unknown,
-    /// They are disabled.
+    /// The user is disabled.
     Disabled,
-    /// The account of the person in the directory is locked, or has ended.
+    /// The user's directory account is locked or no longer active.
     Ended,
     /// The directory that has the account is unreachable.
     DirectorySilent,
-    /// The person has a denial for this app.
+    /// The user is explicitly denied access to this app.
     Denied {
-        /// The actor who made the denial, as the audit trail names them; empty if this build cannot read the denial.
+        /// The actor who created the denial, as named in the audit log. Empty if this build cannot read the denial.
         by: String,
-        /// When.
+        /// When the denial was created.
         since: Wall,
     },
     /// This build cannot read the rule of the app, because a newer one wrote it.
     Unreadable,
-    /// The person is in none of these groups. If the list is empty, nobody may use the app.
+    /// The user is in none of these groups. An empty set means that the app is disabled.
     InNoGroup(BTreeSet<String>),
-    /// The app or a policy requires a second factor, and the person has none.
+    /// The app or a policy requires a second factor, and the user has none.
     NoSecondFactor,
 }
 
 impl AppRule {
-    /// The rule that replaces this one. If `next` lets nobody in, it records the groups that could use the app before.
+    /// Returns the rule that replaces this one. If `next` denies all users, it records the groups that had access
+    /// before.
     #[must_use]
     pub fn followed_by(&self, next: AppRule) -> AppRule {
-        let is_for_nobody = |rule: &AppRule| rule.groups.as_ref().is_some_and(BTreeSet::is_empty);
-        let former_groups = match (is_for_nobody(&next), is_for_nobody(self)) {
+        let denies_all = |rule: &AppRule| rule.groups.as_ref().is_some_and(BTreeSet::is_empty);
+        let former_groups = match (denies_all(&next), denies_all(self)) {
             (true, true) => self.former_groups.clone(),
             (true, false) => self.groups.clone(),
             (false, _) => None,
@@ -112,7 +113,7 @@ impl AppRule {
         AppRule { former_groups, ..next }
     }
 
-    /// Returns true if the rule lets everybody in, like no rule at all.
+    /// Returns true if the rule admits every user, which is equivalent to having no rule.
     pub fn is_open(&self) -> bool {
         *self == AppRule::default()
     }
@@ -124,19 +125,19 @@ impl AppRule {
 }
 
 impl AppDenial {
-    /// The id of the cell of this person and this client.
+    /// The cell ID for this user and client.
     pub fn id(sub: Sub, client: &str) -> String {
-        format!("{sub}{BETWEEN}{client}")
+        format!("{sub}{SEPARATOR}{client}")
     }
 
     /// The client of an id.
     fn client_of(id: &str) -> Option<&str> {
-        Some(id.split_once(BETWEEN)?.1)
+        Some(id.split_once(SEPARATOR)?.1)
     }
 }
 
 impl DenialReason {
-    /// The stable name in answers.
+    /// The stable name used in API responses.
     pub fn name(&self) -> &'static str {
         match self {
             DenialReason::Unknown => "unknown_user",
@@ -152,7 +153,7 @@ impl DenialReason {
     }
 }
 
-impl Member for AppRule {
+impl CollectionValue for AppRule {
     const COLLECTION: Collection = Collection(26);
     const NAME: &'static str = "app_rules";
 
@@ -173,7 +174,7 @@ impl Member for AppRule {
     }
 }
 
-impl Member for AppDenial {
+impl CollectionValue for AppDenial {
     const COLLECTION: Collection = Collection(27);
     const NAME: &'static str = "app_denials";
 
@@ -257,20 +258,20 @@ impl View {
         is_mfa: bool,
         is_member: impl Fn(&str) -> bool,
     ) -> Result<(), DenialReason> {
-        self.obey_rules(client, is_member, || self.counts_as_two_factors(user, is_mfa))?;
+        self.enforce_rules(client, is_member, || self.counts_as_two_factors(user, is_mfa))?;
         let meets_policy = self.meets_policy(user, is_mfa) || mutants::on(Mutant::PolicyUncheckedOnGrant);
         meets_policy.then_some(()).ok_or(DenialReason::NoSecondFactor)
     }
 
-    /// Checks that somebody who never signed in here might use an app, if they belonged to these groups.
+    /// Checks whether a user who has never signed in here could use an app as a member of these groups.
     ///
     /// # Errors
-    /// The first reason why the person may not use the app.
+    /// The first reason why the user may not use the app.
     pub fn newcomer_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> {
-        self.obey_rules(client, |group| groups.contains(group), || false)
+        self.enforce_rules(client, |group| groups.contains(group), || false)
     }
 
-    fn obey_rules(
+    fn enforce_rules(
         &self,
         client: &str,
         is_member: impl Fn(&str) -> bool,
@@ -291,13 +292,13 @@ impl View {
         Ok(())
     }
 
-    /// Of the apps that this audience names, one that the user may not use.
-    pub fn out_of_reach(&self, user: &str, sub: Sub, audience: &[impl AsRef<str>]) -> Option<&str> {
-        self.out_of_reach_after(user, sub, audience, self.requires_two_factors(user))
+    /// Returns an app in `audience` that the user may not use, if there is one.
+    pub fn denied_audience(&self, user: &str, sub: Sub, audience: &[impl AsRef<str>]) -> Option<&str> {
+        self.denied_audience_after(user, sub, audience, self.requires_two_factors(user))
     }
 
-    /// Like [`View::out_of_reach`], with `is_mfa` as in [`View::may_use_after`].
-    pub fn out_of_reach_after(
+    /// Like [`View::denied_audience`], with `is_mfa` as in [`View::may_use_after`].
+    pub fn denied_audience_after(
         &self,
         user: &str,
         sub: Sub,
@@ -306,19 +307,19 @@ impl View {
     ) -> Option<&str> {
         let restricted = self.ids(AppRule::COLLECTION, "").map(|id| &**id);
         let mut restricted = restricted.chain(self.denials_of(sub));
-        let is_meant = |id: &str| {
+        let is_in_audience = |id: &str| {
             let own = self.get::<Client>(id).map(|client| client.audience.as_slice());
             let is_own = |named: &str| named == id || own.unwrap_or_default().iter().any(|own| own == named);
             own.is_some() && audience.iter().any(|named| is_own(named.as_ref()))
         };
         let mcp_server =
-            || audience.iter().find_map(|url| Some(self.barred_mcp_server(user, url.as_ref(), is_mfa)?.0));
-        restricted.find(|id| is_meant(id) && self.may_use_after(user, id, is_mfa).is_err()).or_else(mcp_server)
+            || audience.iter().find_map(|url| Some(self.denied_mcp_server(user, url.as_ref(), is_mfa)?.0));
+        restricted.find(|id| is_in_audience(id) && self.may_use_after(user, id, is_mfa).is_err()).or_else(mcp_server)
     }
 
-    /// The clients for which this person has a denial.
+    /// The clients for which this user has a denial.
     pub(crate) fn denials_of(&self, sub: Sub) -> impl Iterator<Item = &str> {
-        let prefix = format!("{sub}{BETWEEN}");
+        let prefix = format!("{sub}{SEPARATOR}");
         let denied = self.ids(AppDenial::COLLECTION, &prefix).take_while(move |id| id.starts_with(&prefix));
         denied.filter_map(|id| AppDenial::client_of(id))
     }
@@ -329,28 +330,28 @@ impl View {
         let cell = self.cell(AppRule::COLLECTION, client).filter(|_| is_read);
         let siblings = cell.into_iter().flat_map(Cell::siblings);
         // The bytes are compared because the decoder skips unknown fields, and such a field may be a restriction.
-        let whole = |rule: &&AppRule, raw: &[u8]| codec::bytes_of(*rule) == raw;
-        siblings.map(|one| one.value.read::<AppRule>().filter(|rule| whole(rule, one.value.raw()))).collect()
+        let round_trips = |rule: &&AppRule, raw: &[u8]| codec::to_cbor(*rule) == raw;
+        siblings.map(|one| one.value.read::<AppRule>().filter(|rule| round_trips(rule, one.value.raw()))).collect()
     }
 
-    /// The login names of people who are kept out of an app.
+    /// The login names of the users who are explicitly denied access to an app.
     pub fn denied_at(&self, client: &str) -> Vec<&str> {
         let ids = self.ids(AppDenial::COLLECTION, "").filter(|id| AppDenial::client_of(id) == Some(client));
         let denied = ids.filter_map(|id| Some((id, self.get::<AppDenial>(id)?.user.as_str())));
-        // The login name may belong to somebody else by now.
+        // The login name may since have been assigned to another user.
         let is_theirs = |id: &str, user| self.user(user).is_some_and(|user| AppDenial::id(user.sub, client) == id);
         denied.filter(|(id, user)| is_theirs(id, user)).map(|(_, user)| user).collect()
     }
 
-    /// The collections of restrictions that this build obeys.
-    pub fn obeyed(&self) -> BTreeSet<Collection> {
+    /// The collections of restrictions that this build enforces.
+    pub fn enforced_restrictions(&self) -> BTreeSet<Collection> {
         RESTRICTIONS.into_iter().filter(|collection| self.knows(*collection)).collect()
     }
 
-    /// The names of the members whose builds do not obey all restrictions.
+    /// The names of the members whose builds do not enforce all restrictions.
     pub fn older_members(&self) -> BTreeSet<&str> {
         let obeys = |record: &NodeRecord| RESTRICTIONS.iter().all(|collection| record.obeys.contains(collection));
-        // Only nodes whose keys may sign tokens let people in. A peer that was never heard from has no such key.
+        // Only nodes with a published signing key can grant access. A peer whose record is unknown has none.
         let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
         serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect()
     }

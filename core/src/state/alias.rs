@@ -6,9 +6,9 @@
 
 use minicbor::{Decode, Encode};
 
-use super::name::form;
+use super::name::normalize_name;
 use super::text::check_name;
-use super::{CellId, Client, Collection, Group, Member, PeopleSlice, Sub, View};
+use super::{CellId, Client, Collection, CollectionValue, Group, Sub, UserRange, View};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -17,7 +17,7 @@ use crate::time::Wall;
 /// The most aliases that one user or group can get.
 pub const MAX_ALIASES: usize = 32;
 /// Separates the parts of a cell's ID. Names contain no control characters.
-const BETWEEN: char = '\u{1f}';
+const SEPARATOR: char = '\u{1f}';
 
 /// Users and groups have separate names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,14 +51,14 @@ pub struct Alias {
 #[cbor(map)]
 pub struct AliasOwner {}
 
-impl Member for Alias {
+impl CollectionValue for Alias {
     const COLLECTION: Collection = Collection(41);
     const NAME: &'static str = "aliases";
 
     fn check(&self) -> Result<(), Invalid> {
         check_name("name", &self.name)?;
         // Lowercase letters can be longer, and the normalized name is part of the cell's ID.
-        check_name("name", &form(&self.name))
+        check_name("name", &normalize_name(&self.name))
     }
 
     fn person(&self) -> Option<Sub> {
@@ -66,7 +66,7 @@ impl Member for Alias {
     }
 }
 
-impl Member for AliasOwner {
+impl CollectionValue for AliasOwner {
     const COLLECTION: Collection = Collection(42);
     const NAME: &'static str = "alias_owners";
 
@@ -86,17 +86,17 @@ impl Namespace {
 
     /// The cells of the [`Alias`] and the [`AliasOwner`] for a name of this owner.
     pub(crate) fn cells(self, key: &str, name: &str) -> [CellId; 2] {
-        let name = form(name);
+        let name = normalize_name(name);
         [CellId::of::<Alias>(self.id(key, &name)), CellId::of::<AliasOwner>(self.id(&name, key))]
     }
 
     fn id(self, first: &str, second: &str) -> String {
-        format!("{}{BETWEEN}{first}{BETWEEN}{second}", self.noun())
+        format!("{}{SEPARATOR}{first}{SEPARATOR}{second}", self.noun())
     }
 
     /// The two parts of an ID in this namespace.
     pub(crate) fn parse(self, id: &str) -> Option<(&str, &str)> {
-        id.strip_prefix(self.noun())?.strip_prefix(BETWEEN)?.split_once(BETWEEN)
+        id.strip_prefix(self.noun())?.strip_prefix(SEPARATOR)?.split_once(SEPARATOR)
     }
 }
 
@@ -142,7 +142,7 @@ impl View {
 
     /// The existing users or groups that have reserved this name as an alias, by their keys.
     pub fn alias_owners(&self, namespace: Namespace, typed: &str) -> Vec<(&str, &Alias)> {
-        let name = form(typed);
+        let name = normalize_name(typed);
         let keys = self.ids_under(AliasOwner::COLLECTION, namespace, &name);
         keys.into_iter().filter_map(|key| Some((key, self.alias(namespace, key, &name)?))).collect()
     }
@@ -180,10 +180,7 @@ impl View {
     }
 
     /// The keys and aliases of the renamed users in a part of the list.
-    pub(super) fn user_aliases<'a>(
-        &'a self,
-        part: &PeopleSlice,
-    ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+    pub(super) fn user_aliases<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let (part, first) = (part.clone(), part.after.clone());
         let all = self.ids(Alias::COLLECTION, &Namespace::Users.id(&first, ""));
         let all = all.map_while(|id| Namespace::Users.parse(id)).take_while(move |(key, _)| !part.ends_before(key));
@@ -224,6 +221,6 @@ impl View {
     /// reserved even while their groups do not exist.
     pub(crate) fn is_name_of_role(&self, name: &str, group: &str) -> bool {
         let roles = [self.admin_group(), self.helper_group()];
-        roles.into_iter().any(|role| role != group && form(role) == form(name))
+        roles.into_iter().any(|role| role != group && normalize_name(role) == normalize_name(name))
     }
 }

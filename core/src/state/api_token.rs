@@ -11,8 +11,8 @@ use minicbor::{Decode, Encode};
 
 use super::text::{check_name, check_text};
 use super::{
-    CellId, Collection, CredentialKind, Mark, Member, Names, Rejection, Requirements, Revocable, Sub, Subject,
-    TokenGrant, TokenRole, Validity, View, enforce, status,
+    CellId, Collection, CollectionValue, CredentialKind, CutoffSubject, CutoffVector, Mark, Rejection, Requirements,
+    Revocable, Sub, TokenGrant, TokenRole, Validity, View, enforce, status,
 };
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
@@ -82,7 +82,7 @@ pub struct TokenOwner {
     pub status: KnownWrites,
 }
 
-/// The live writes of one cell at some moment, in the encoding of [`Names`].
+/// The live writes of one cell at some moment, in the encoding of [`CutoffVector`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct KnownWrites(#[n(0)] ByteVec);
@@ -117,13 +117,18 @@ impl Default for KnownWrites {
 
 impl KnownWrites {
     pub(super) fn of(writes: impl Iterator<Item = Dot>) -> KnownWrites {
-        let mut names = Names::default();
+        let mut names = CutoffVector::default();
         writes.for_each(|dot| names.0.raise(dot.replica, dot.seq));
         KnownWrites(names.to_bytes().into())
     }
 
     pub(super) fn dots(&self) -> Vec<Dot> {
-        Names::from_bytes(&self.0).unwrap_or_default().0.iter().map(|(replica, seq)| Dot { replica, seq }).collect()
+        CutoffVector::from_bytes(&self.0)
+            .unwrap_or_default()
+            .0
+            .iter()
+            .map(|(replica, seq)| Dot { replica, seq })
+            .collect()
     }
 
     /// The encoded writes; empty if there are none.
@@ -133,12 +138,12 @@ impl KnownWrites {
 
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
     pub(super) fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
-        let names = Names::from_bytes(&self.0).unwrap_or_default();
+        let names = CutoffVector::from_bytes(&self.0).unwrap_or_default();
         writes.all(|dot| names.0.get(dot.replica) == dot.seq)
     }
 }
 
-impl Member for ApiToken {
+impl CollectionValue for ApiToken {
     const COLLECTION: Collection = Collection(38);
     const NAME: &'static str = "api_tokens";
 
@@ -159,7 +164,7 @@ impl ApiToken {
     }
 
     /// Whether disabling or deleting this user revokes the token.
-    pub(crate) fn ends_with(&self, user: &str) -> bool {
+    pub(crate) fn is_revoked_with(&self, user: &str) -> bool {
         self.owner.user == user || self.creator.as_ref().is_some_and(|creator| creator.user == user)
     }
 
@@ -199,7 +204,7 @@ impl Revocable for StoredToken<'_> {
             require.mark(Mark::ApiToken(self.id), &KnownWrites::default())?;
         }
         require.mark(Mark::Cluster, &self.latest.resets)?;
-        require.cutoffs_in(&[Subject::Everybody], &self.latest.cutoffs)?;
+        require.cutoffs_in(&[CutoffSubject::Everybody], &self.latest.cutoffs)?;
         for token in &self.versions {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner(owner))?;
         }
@@ -237,7 +242,8 @@ impl View {
 
     /// The active tokens that end if this user is disabled or deleted.
     pub fn tokens_of<'a>(&'a self, user: &'a str, now: Wall) -> impl Iterator<Item = (&'a str, &'a ApiToken)> {
-        self.active_tokens(now).filter(move |(id, _)| self.token_versions(id).any(|token| token.ends_with(user)))
+        self.active_tokens(now)
+            .filter(move |(id, _)| self.token_versions(id).any(|token| token.is_revoked_with(user)))
     }
 
     /// The concurrent values of a token. There are several after concurrent transfers, and all of them apply.
@@ -268,7 +274,7 @@ impl View {
     pub(crate) fn cut_off_tokens(&self) -> impl Iterator<Item = &str> {
         let unmarked = self.all::<ApiToken>("").filter(|(_, token)| self.is_mark_known(Mark::Cluster, &token.resets));
         let revoked =
-            unmarked.filter(|(_, token)| self.is_cut_off(&[Subject::Everybody], &token.cutoffs, token.created));
+            unmarked.filter(|(_, token)| self.is_cut_off(&[CutoffSubject::Everybody], &token.cutoffs, token.created));
         revoked.map(|(id, _)| &**id)
     }
 }

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use super::{Client, Collection, Member, View};
+use super::{Client, Collection, CollectionValue, View};
 use crate::config::MAX_VALUE_BYTES;
 use crate::fault::Invalid;
 
@@ -31,7 +31,7 @@ pub struct AppLogo {
     pub creation: Option<[u8; 16]>,
 }
 
-impl Member for AppLogo {
+impl CollectionValue for AppLogo {
     const COLLECTION: Collection = Collection(34);
     const NAME: &'static str = "app_logos";
 
@@ -51,7 +51,7 @@ impl View {
     /// stored, but never applies to a new app with the same ID.
     pub fn app_logo(&self, id: &str) -> Option<&AppLogo> {
         let client = self.get::<Client>(id)?;
-        self.latest_of(id, |logo: &AppLogo| logo.creation == client.creation)
+        self.latest_matching(id, |logo: &AppLogo| logo.creation == client.creation)
     }
 }
 

@@ -8,8 +8,8 @@ use minicbor::{Decode, Encode};
 
 use super::text::check_text;
 use super::{
-    AppProtocol, CellId, Client, Collection, CredentialKind, KnownWrites, Mark, Member, Rejection, Requirements,
-    Revocable, Sub, Subject, Validity, View, enforce, status,
+    AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Mark,
+    Rejection, Requirements, Revocable, Sub, Validity, View, enforce, status,
 };
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
@@ -76,7 +76,7 @@ pub struct RevocationMarks {
     cutoffs: String,
 }
 
-impl Member for AppPassword {
+impl CollectionValue for AppPassword {
     const COLLECTION: Collection = Collection(49);
     const NAME: &'static str = "app_passwords";
 
@@ -127,7 +127,7 @@ impl Revocable for (&str, &AppPassword) {
             (Mark::App(client), &marks.app_status),
         ];
         let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.mark(mark, known));
-        let by_cutoffs = require.recent_cutoffs(&Subject::of_access(user, client), &marks.cutoffs, *created);
+        let by_cutoffs = require.recent_cutoffs(&CutoffSubject::of_access(user, client), &marks.cutoffs, *created);
         let by_both = enforce(Mutant::AppPasswordIgnoresMarks, by_marks).and(by_cutoffs);
         enforce(Mutant::AppPasswordOutlivesRevocation, by_both)?;
         require.user(user, *sub)?;
@@ -144,7 +144,7 @@ impl View {
             access: self.known_writes(Mark::Access { user, client }),
             user_status: self.known_writes(Mark::UserStatus(user)),
             app_status: self.known_writes(Mark::App(client)),
-            cutoffs: self.cutoffs(&Subject::of_access(user, client)).to_text(),
+            cutoffs: self.cutoffs(&CutoffSubject::of_access(user, client)).to_text(),
         }
     }
 
@@ -178,7 +178,7 @@ impl View {
     pub fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
         let all = self.all::<AppPassword>("");
         let revoked = all.filter(|(id, password)| {
-            let subjects = Subject::of_access(AppPassword::user_of(id), &password.client);
+            let subjects = CutoffSubject::of_access(AppPassword::user_of(id), &password.client);
             self.is_cut_off(&subjects, &password.marks.cutoffs, password.created)
         });
         revoked.map(|(id, _)| CellId::of::<AppPassword>(id.clone()))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use equivalent::{Comparable, Equivalent};
 
-use super::{Collection, Member};
+use super::{Collection, CollectionValue};
 use crate::crdt::Fingerprint;
 
 /// The name of one cell.
@@ -25,7 +25,7 @@ impl CellId {
     }
 
     /// The cell of a member of this type.
-    pub fn of<T: Member>(id: impl Into<Arc<str>>) -> CellId {
+    pub fn of<T: CollectionValue>(id: impl Into<Arc<str>>) -> CellId {
         CellId::new(T::COLLECTION, id)
     }
 }

@@ -16,9 +16,9 @@ pub type ClaimTypes = BTreeMap<String, String>;
 
 /// The most custom claims of one user or group.
 const MAX_CLAIMS: usize = 64;
-/// Values of one claim.
+/// The maximum number of values in one claim.
 const MAX_CLAIM_VALUES: usize = 64;
-/// The most bytes of the name of a claim.
+/// The maximum length of a claim name.
 const MAX_NAME_BYTES: usize = 128;
 
 const TYPES: [&str; 3] = ["text", "number", "boolean"];
@@ -50,7 +50,7 @@ pub const TOKEN_CLAIMS: [&str; 20] = [
 
 /// The custom claims of a user, or of a group to which the user belongs.
 #[derive(Clone, Copy, Debug)]
-pub struct OwnClaims<'a> {
+pub struct CustomClaims<'a> {
     /// The group that has these claims; `None` if they are the user's own.
     pub group: Option<&'a str>,
     /// The values.
@@ -59,9 +59,9 @@ pub struct OwnClaims<'a> {
     pub types: Option<&'a ClaimTypes>,
 }
 
-impl OwnClaims<'_> {
-    /// The claim in the form in which apps get it. A value that does not fit its type becomes a text.
-    pub fn told(&self, name: &str) -> Option<Value> {
+impl CustomClaims<'_> {
+    /// Returns the claim as apps receive it. A value that does not match its type becomes a string.
+    pub fn json_value(&self, name: &str) -> Option<Value> {
         let values = self.values.get(name)?;
         let kind = self.types.and_then(|types| types.get(name)).map(String::as_str);
         let (Some(kind @ ("text" | "number" | "boolean")), [text]) = (kind, values.as_slice()) else {
@@ -78,8 +78,8 @@ pub(super) fn check(claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Resu
     let (claims, types): (Vec<_>, Vec<_>) = (claims.collect(), types.collect());
     if claims.len().max(types.len()) > MAX_CLAIMS || claims.iter().any(|(_, values)| values.len() > MAX_CLAIM_VALUES)
     {
-        let right = format!("must contain at most {MAX_CLAIMS} claims with at most {MAX_CLAIM_VALUES} values each");
-        return Err(Invalid::new("claims", right));
+        let problem = format!("must contain at most {MAX_CLAIMS} claims with at most {MAX_CLAIM_VALUES} values each");
+        return Err(Invalid::new("claims", problem));
     }
     for (name, values) in claims {
         if name.is_empty() {
@@ -95,11 +95,12 @@ pub(super) fn check(claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Resu
     Ok(())
 }
 
-/// Changed fields of a user or a group as they are stored: `{"claims": {"quota": 5}}` is a list with one text, and a type beside it.
+/// Converts a patch of a user or group to its stored form: `{"claims": {"quota": 5}}` becomes a list of one string
+/// and an entry in `claim_types`.
 ///
 /// # Errors
 /// If a type does not exist, or if a name is reserved for tokens. Reserved names that are `known` already may stay.
-pub(crate) fn stored(patch: &Value, known: &Value) -> Result<Value, Invalid> {
+pub(crate) fn normalize_patch(patch: &Value, known: &Value) -> Result<Value, Invalid> {
     let mut stored = patch.clone();
     let named = patch.get("claim_types").and_then(Value::as_object);
     if let Some((name, kind)) = named.into_iter().flatten().find(|(_, kind)| !kind.is_null() && !is_type(kind)) {
@@ -113,8 +114,8 @@ pub(crate) fn stored(patch: &Value, known: &Value) -> Result<Value, Invalid> {
         (Some(Value::Object(claims)), None | Some(Value::Object(_))) => {
             let mut types = Map::new();
             for (name, value) in claims {
-                let is_kept = known["claims"].get(name) == Some(&*value);
-                if !is_kept && !value.is_null() && TOKEN_CLAIMS.contains(&name.as_str()) {
+                let is_unchanged = known["claims"].get(name) == Some(&*value);
+                if !is_unchanged && !value.is_null() && TOKEN_CLAIMS.contains(&name.as_str()) {
                     return Err(Invalid::new(
                         format!("claims.{name}"),
                         "this claim name is reserved: choose a different name",

@@ -1,5 +1,5 @@
-//! OAuth clients, as their profiles describe them (RFC 7591, section 2; OpenID Connect Dynamic Client Registration, section 2). A profile has
-//! the registered names in JSON.
+//! OAuth client metadata (RFC 7591, section 2; OpenID Connect Dynamic Client Registration, section 2). Its JSON form
+//! uses the registered field names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use super::client_auth::ClientAuthMethod;
 use super::text::{MAX_NAME_BYTES, MAX_URI_BYTES, check_text, check_texts, check_token, is_on_this_machine};
-use super::{ClaimMapping, Claims, Collection, Member, status};
+use super::{ClaimMapping, Claims, Collection, CollectionValue, status};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
 /// The most entries in each list in a client's profile.
 const MAX_ENTRIES: usize = 128;
-/// The most bytes of a client's own key set.
+/// The maximum size of a client's JWK Set.
 const MAX_JWKS_BYTES: usize = 16 << 10;
-/// Seconds that an access token may live at most.
+/// The maximum lifetime of an access token.
 pub const MAX_ACCESS_TTL_S: u32 = 24 * 3600;
 
 /// A client's metadata.
@@ -381,10 +381,10 @@ impl Client {
         self.auth_method != ClientAuthMethod::None
     }
 
-    /// Returns true if only the client itself can know its credentials. A secret that an administrator set may be built into a desktop or
-    /// mobile app, where everybody can read it. Such apps are recognized by their redirect URIs. A secret that was generated here is in no
-    /// app that others have.
-    pub fn is_provable(&self) -> bool {
+    /// Returns true if only the client can know its credentials. A supplied secret may be embedded in a desktop or
+    /// mobile app, where any user can read it. Such apps are recognized by their redirect URIs. A secret generated
+    /// here is not part of any distributed app.
+    pub fn has_private_credentials(&self) -> bool {
         let is_given = self.has_given_secret == Some(true) && self.auth_method.has_secret();
         self.is_confidential() && !(is_given && self.redirect_uris.iter().any(|uri| is_on_this_machine(uri)))
     }
@@ -392,7 +392,7 @@ impl Client {
     /// Returns true if the client has to use PKCE (RFC 7636).
     pub fn needs_pkce(&self) -> bool {
         let is_exempt = self.pkce_exempt.is_some_and(|is_on| is_on || mutants::on(Mutant::PkceExemptionStays));
-        let is_optional = self.is_provable() && self.pkce_optional == Some(true);
+        let is_optional = self.has_private_credentials() && self.pkce_optional == Some(true);
         !(is_exempt || is_optional) || self.fapi2 == Some(true)
     }
 
@@ -407,11 +407,11 @@ impl Client {
     }
 
     /// Returns true if the client may learn from its claims that a user is in this group.
-    pub fn hears_of(&self, group: &str) -> bool {
-        let heard = self.token_groups.as_ref().filter(|_| !mutants::on(Mutant::GroupsUnfiltered));
-        let Some(heard) = heard else { return true };
-        heard.iter().any(|name| match name.strip_suffix('*') {
-            Some(beginning) => group.starts_with(beginning),
+    pub fn may_see_group(&self, group: &str) -> bool {
+        let visible = self.token_groups.as_ref().filter(|_| !mutants::on(Mutant::GroupsUnfiltered));
+        let Some(visible) = visible else { return true };
+        visible.iter().any(|name| match name.strip_suffix('*') {
+            Some(prefix) => group.starts_with(prefix),
             None => group == name,
         })
     }
@@ -434,7 +434,7 @@ impl Client {
         names.next().filter(|_| names.next().is_none())
     }
 
-    /// The addresses in the profile, except for redirect URIs, with the names of their fields.
+    /// The client's single-valued URL fields, with their names.
     pub fn addresses(&self) -> [(&'static str, &Option<String>); 8] {
         [
             ("jwks_uri", &self.jwks_uri),
@@ -464,8 +464,8 @@ impl Client {
         self.certificate_names().try_for_each(|(field, name)| check_certificate_name(field, name))?;
         check_texts("default_acr_values", self.default_acr_values.iter(), MAX_ENTRIES, 256)?;
         check_texts("authorization_details_types", self.authorization_details_types.iter(), MAX_ENTRIES, 256)?;
-        let heard = self.token_groups.as_deref().unwrap_or_default();
-        check_texts("token_groups", heard.iter(), MAX_ENTRIES, MAX_NAME_BYTES)?;
+        let visible = self.token_groups.as_deref().unwrap_or_default();
+        check_texts("token_groups", visible.iter(), MAX_ENTRIES, MAX_NAME_BYTES)?;
         check_texts(
             "mcp_clients",
             self.mcp_clients.as_deref().unwrap_or_default().iter(),
@@ -490,7 +490,7 @@ fn check_certificate_name(field: &'static str, name: &str) -> Result<(), Invalid
     check_text(field, name, MAX_URI_BYTES)
 }
 
-impl Member for Client {
+impl CollectionValue for Client {
     const COLLECTION: Collection = Collection(1);
     const NAME: &'static str = "clients";
     const HIDDEN_BY: Option<Collection> = Some(status::CLIENTS);
@@ -504,8 +504,8 @@ impl Member for Client {
         check_texts("scope", self.scopes.iter(), MAX_ENTRIES, 256)?;
         self.scopes.iter().try_for_each(|scope| check_token("scope", scope))?;
         check_texts("redirect_uris", self.redirect_uris.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
-        let farewells = self.post_logout_redirect_uris.iter();
-        check_texts("post_logout_redirect_uris", farewells, MAX_ENTRIES, MAX_URI_BYTES)?;
+        let logout_uris = self.post_logout_redirect_uris.iter();
+        check_texts("post_logout_redirect_uris", logout_uris, MAX_ENTRIES, MAX_URI_BYTES)?;
         check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.iter().any(|audience| audience.trim().is_empty()) {
             return Err(Invalid::new("audience", "an audience must not be empty"));

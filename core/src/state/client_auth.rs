@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 use super::text::check_texts;
-use super::{Client, Collection, Member, View, status};
+use super::{Client, Collection, CollectionValue, View, status};
 use crate::config::Config;
 use crate::crdt::latest;
 use crate::fault::Invalid;
@@ -25,9 +25,9 @@ pub enum ClientAuthMethod {
     SecretPost,
     /// `client_secret_jwt`: an assertion with a MAC that is made with the client secret (OpenID Connect Core, section 9).
     SecretJwt,
-    /// `private_key_jwt`: an assertion under a key of the client's (OpenID Connect Core, section 9).
+    /// `private_key_jwt`: an assertion signed with the client's private key (OpenID Connect Core, section 9).
     PrivateKeyJwt,
-    /// `tls_client_auth`: a certificate that an authority signed for the client's name (RFC 8705, section 2.1).
+    /// `tls_client_auth`: a CA-issued certificate for the client's name (RFC 8705, section 2.1).
     TlsClient,
     /// `self_signed_tls_client_auth`: a certificate with a key of the client's (RFC 8705, section 2.2).
     SelfSignedTls,
@@ -61,7 +61,7 @@ pub struct FormerSecret {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     pub hash: [u8; 32],
-    /// It is good until then.
+    /// When the former secret expires.
     #[n(1)]
     pub until: Wall,
 }
@@ -80,7 +80,7 @@ impl View {
     /// secret that was made with the surviving profile counts.
     pub fn client_secret(&self, id: &str) -> Option<&ClientSecret> {
         let client = self.get::<Client>(id)?;
-        self.latest_of(id, |secret: &ClientSecret| {
+        self.latest_matching(id, |secret: &ClientSecret| {
             secret.creation.is_none_or(|creation| Some(creation) == client.creation)
         })
     }
@@ -89,18 +89,18 @@ impl View {
     pub fn shared_secrets(&self, id: &str) -> Option<&SharedSecrets> {
         let current = self.client_secret(id)?.current;
         let is_current = |text: &String| Sha256::digest(text.as_bytes()).as_slice() == current;
-        self.latest_of(id, |secrets: &SharedSecrets| secrets.texts.iter().any(is_current))
+        self.latest_matching(id, |secrets: &SharedSecrets| secrets.texts.iter().any(is_current))
     }
 
-    /// The latest of the concurrent values of a cell for which `is_such` returns true.
-    pub(super) fn latest_of<T: Member>(&self, id: &str, is_such: impl Fn(&T) -> bool) -> Option<&T> {
+    /// Returns the latest concurrent value of a cell that satisfies `predicate`.
+    pub(super) fn latest_matching<T: CollectionValue>(&self, id: &str, predicate: impl Fn(&T) -> bool) -> Option<&T> {
         let all = self.cell(T::COLLECTION, id)?.siblings();
-        let such = all.filter(|sibling| sibling.value.read::<T>().is_some_and(&is_such));
-        latest(such, self.latest_stamp())?.value.read()
+        let matching = all.filter(|sibling| sibling.value.read::<T>().is_some_and(&predicate));
+        latest(matching, self.latest_stamp())?.value.read()
     }
 }
 
-impl Member for SharedSecrets {
+impl CollectionValue for SharedSecrets {
     const COLLECTION: Collection = Collection(25);
     const NAME: &'static str = "shared_client_secrets";
     const HIDDEN_BY: Option<Collection> = Some(status::CLIENTS);
@@ -111,7 +111,7 @@ impl Member for SharedSecrets {
     }
 }
 
-impl Member for ClientSecret {
+impl CollectionValue for ClientSecret {
     const COLLECTION: Collection = Collection(2);
     const NAME: &'static str = "client_secrets";
     const HIDDEN_BY: Option<Collection> = Some(status::CLIENTS);

@@ -1,4 +1,4 @@
-//! Consents: what users allowed clients. The id of a cell names the user and the client.
+//! Stores the consents that users have given to clients, in one cell per user and client.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,15 @@ use minicbor::{Decode, Encode};
 use super::text::{MAX_URI_BYTES, check_text, check_texts};
 use super::user::Sub;
 use super::{
-    Collection, CredentialKind, KnownWrites, Mark, Member, Requirements, Revocable, Subject, Validity, View, enforce,
+    Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Mark, Requirements, Revocable, Validity,
+    View, enforce,
 };
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
 /// Separates user and client in the id of a consent. No login name contains this character.
-const BETWEEN: char = '\u{1f}';
+const SEPARATOR: char = '\u{1f}';
 /// The most entries in each set. Beyond it, the user is asked again each time.
 const MAX_ENTRIES: usize = 256;
 
@@ -31,7 +32,7 @@ pub struct Consent {
     /// Resources.
     #[n(2)]
     pub resources: BTreeSet<String>,
-    /// Where browsers went back to.
+    /// The redirect targets that the user approved.
     #[n(3)]
     pub addresses: BTreeSet<String>,
     /// The cutoffs that were known when the consent was given: for everybody, the client, the user, and the client's
@@ -41,7 +42,7 @@ pub struct Consent {
     /// When it was given last.
     #[n(5)]
     pub given: Wall,
-    /// Who gave it.
+    /// The user who gave the consent.
     #[n(6)]
     pub sub: Option<Sub>,
     /// The known writes of the permanent marks, for the same subjects as `known`. Older builds omit them.
@@ -55,34 +56,34 @@ pub struct Consent {
 impl Consent {
     /// The id of the cell of this user and this client.
     pub fn id(user: &str, client: &str) -> String {
-        format!("{user}{BETWEEN}{client}")
+        format!("{user}{SEPARATOR}{client}")
     }
 
-    /// What the ids of all consents of a user begin with.
+    /// The common prefix of a user's consent IDs.
     pub fn prefix(user: &str) -> String {
-        format!("{user}{BETWEEN}")
+        format!("{user}{SEPARATOR}")
     }
 
-    /// User and client of an id.
+    /// Splits a cell ID into the user and the client.
     pub fn parse(id: &str) -> Option<(&str, &str)> {
-        id.split_once(BETWEEN)
+        id.split_once(SEPARATOR)
     }
 
     /// The subjects whose cutoffs end a consent, in the order of `known`.
-    pub fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
-        Subject::of_access(user, client)
+    pub fn subjects<'a>(user: &'a str, client: &'a str) -> [CutoffSubject<'a>; 4] {
+        CutoffSubject::of_access(user, client)
     }
 
     /// Returns true if everything that this request asks for was allowed before.
-    pub fn covers(&self, shown: &Consent) -> bool {
+    pub fn covers(&self, requested: &Consent) -> bool {
         let sets = |consent: &Consent| {
             let Consent { scopes, claims, resources, addresses, .. } = consent.clone();
             [scopes, claims, resources, addresses]
         };
-        sets(shown)
+        sets(requested)
             .iter()
             .zip(&sets(self))
-            .all(|(shown, allowed)| shown.is_subset(allowed) || mutants::on(Mutant::ConsentCoversMore))
+            .all(|(requested, allowed)| requested.is_subset(allowed) || mutants::on(Mutant::ConsentCoversMore))
     }
 
     /// This consent, combined with what the user allowed before.
@@ -108,7 +109,7 @@ impl Revocable for (&str, &str, &Consent) {
             None => require.no_mark_since(&marks, consent.given),
         };
         enforce(Mutant::ConsentRevocationExpires, by_marks)?;
-        require.cutoffs_in(&Subject::of_access(user, client), &consent.known)?;
+        require.cutoffs_in(&CutoffSubject::of_access(user, client), &consent.known)?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match consent.marks {
             Some(_) if !mutants::on(Mutant::ConsentComparesClocks) => Ok(()),
@@ -129,7 +130,7 @@ impl View {
     pub(crate) fn cut_off_consents(&self) -> impl Iterator<Item = &str> {
         self.ids(Consent::COLLECTION, "").map(|id| &**id).filter(|id| {
             let Some((user, client)) = Consent::parse(id) else { return false };
-            let subjects = Subject::of_access(user, client);
+            let subjects = CutoffSubject::of_access(user, client);
             let is_revoked = |consent: &Consent| self.is_cut_off(&subjects, &consent.known, consent.given);
             // A decoded value stays in memory, so only consents with a cutoff are read.
             !self.cutoffs(&subjects).is_empty() && self.of_user(user, id).is_some_and(is_revoked)
@@ -144,7 +145,7 @@ impl View {
     }
 }
 
-impl Member for Consent {
+impl CollectionValue for Consent {
     const COLLECTION: Collection = Collection(18);
     const NAME: &'static str = "consents";
 

@@ -1,13 +1,13 @@
-//! Cutoffs end all that a subject has at once: sessions, grants, access tokens. A cutoff is a name and not a time, so
-//! clocks decide nothing: every session or token carries the names of the cutoffs that its issuing node had, and is
-//! void on any node that has a further cutoff for one of its subjects.
+//! Cutoffs revoke all of a subject's sessions, grants and access tokens at once. A cutoff has a name (its replica and
+//! a number) rather than a time, so clock skew has no effect. Every credential records the cutoffs that its issuing
+//! node knew, and is invalid on any node that knows a further cutoff for one of its subjects.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::View;
-use super::early_cutoff::awaiting;
-use super::entry::{EntryId, EntryKind, Names};
+use super::early_cutoff::awaited_author;
+use super::entry::{CutoffVector, EntryId, EntryKind};
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::time::Wall;
 
@@ -15,10 +15,10 @@ use crate::time::Wall;
 /// it never replaces an ordinary one of the same replica, so links can ignore it without missing a revocation.
 pub(crate) const FIRST_FACTOR_AUTHOR: NodeId = NodeId([0; 16]);
 
-/// Whose things a cutoff ends.
+/// The scope of a cutoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject<'a> {
-    /// Those of everybody.
+pub enum CutoffSubject<'a> {
+    /// The credentials of all users and clients.
     Everybody,
     /// The node invitations that were open when an operator accepted an unconfirmed database.
     Acceptance,
@@ -26,7 +26,7 @@ pub enum Subject<'a> {
     User(&'a str),
     /// The links that were mailed to a user, by login name.
     Mailbox(&'a str),
-    /// The place of a group in reusable invitations, which ends when the group is deleted.
+    /// A group's use in reusable invitations, which ends when the group is deleted.
     Group(&'a str),
     /// The grants and tokens of a client, by id.
     Client(&'a str),
@@ -39,37 +39,42 @@ pub enum Subject<'a> {
     },
 }
 
-impl<'a> Subject<'a> {
+impl<'a> CutoffSubject<'a> {
     /// The subjects whose cutoffs revoke a user's credentials, in the order in which these record them.
-    pub(crate) fn of_user(user: &'a str) -> [Subject<'a>; 2] {
-        [Subject::Everybody, Subject::User(user)]
+    pub(crate) fn of_user(user: &'a str) -> [CutoffSubject<'a>; 2] {
+        [CutoffSubject::Everybody, CutoffSubject::User(user)]
     }
 
-    /// Like [`Subject::of_user`], for a user's credentials for one app.
-    pub(crate) fn of_access(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
-        [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
+    /// Like [`CutoffSubject::of_user`], for a user's credentials for one app.
+    pub(crate) fn of_access(user: &'a str, client: &'a str) -> [CutoffSubject<'a>; 4] {
+        [
+            CutoffSubject::Everybody,
+            CutoffSubject::Client(client),
+            CutoffSubject::User(user),
+            CutoffSubject::Access { user, client },
+        ]
     }
 
     /// The subjects that each further app adds to a user's credential.
-    pub(crate) fn of_app(user: &'a str, client: &'a str) -> [Subject<'a>; 2] {
-        [Subject::Client(client), Subject::Access { user, client }]
+    pub(crate) fn of_app(user: &'a str, client: &'a str) -> [CutoffSubject<'a>; 2] {
+        [CutoffSubject::Client(client), CutoffSubject::Access { user, client }]
     }
 
     /// The entry that holds the subject's cutoffs.
     pub fn entry(self) -> EntryId {
-        let (tag, name, more) = match self {
-            Subject::Everybody => (0, "", ""),
-            Subject::User(name) => (1, name, ""),
-            Subject::Client(id) => (2, id, ""),
-            Subject::Access { user, client } => (3, user, client),
-            Subject::Mailbox(name) => (4, name, ""),
-            Subject::Acceptance => (16, "", ""),
-            Subject::Group(name) => (44, name, ""),
+        let (tag, name, suffix) = match self {
+            CutoffSubject::Everybody => (0, "", ""),
+            CutoffSubject::User(name) => (1, name, ""),
+            CutoffSubject::Client(id) => (2, id, ""),
+            CutoffSubject::Access { user, client } => (3, user, client),
+            CutoffSubject::Mailbox(name) => (4, name, ""),
+            CutoffSubject::Acceptance => (16, "", ""),
+            CutoffSubject::Group(name) => (44, name, ""),
         };
         let mut hash = blake3::Hasher::new();
         hash.update(&[tag]).update(name.as_bytes());
-        if !more.is_empty() {
-            hash.update(&[0x1f]).update(more.as_bytes());
+        if !suffix.is_empty() {
+            hash.update(&[0x1f]).update(suffix.as_bytes());
         }
         let hash = hash.finalize();
         EntryId::new(EntryKind::CUTOFF, std::array::from_fn(|at| hash.as_bytes()[at]))
@@ -80,7 +85,7 @@ impl<'a> Subject<'a> {
 /// client's access to the user's data. A token from a token exchange (RFC 8693) also has those of the original client, and of that client's
 /// access to the user's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KnownCutoffs(pub Vec<Names>);
+pub struct KnownCutoffs(pub Vec<CutoffVector>);
 
 impl KnownCutoffs {
     /// Returns true if no cutoff was known, which is the normal case.
@@ -101,28 +106,28 @@ impl KnownCutoffs {
 
     /// Reads [`KnownCutoffs::to_text`].
     pub fn parse(text: &str) -> Option<KnownCutoffs> {
-        let names = |text: &str| Names::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
+        let names = |text: &str| CutoffVector::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
         text.split('.').map(names).collect::<Option<_>>().map(KnownCutoffs)
     }
 }
 
 impl View {
     /// The known cutoffs of these subjects, for something that is issued now.
-    pub fn cutoffs(&self, subjects: &[Subject<'_>]) -> KnownCutoffs {
-        let names = |subject: &Subject<'_>| self.with_awaited_marks(*subject, self.cutoff_names(*subject));
+    pub fn cutoffs(&self, subjects: &[CutoffSubject<'_>]) -> KnownCutoffs {
+        let names = |subject: &CutoffSubject<'_>| self.with_awaited_marks(*subject, self.cutoff_names(*subject));
         KnownCutoffs(subjects.iter().map(names).collect())
     }
 
     /// The cutoffs of one subject.
-    pub fn cutoff_names(&self, subject: Subject<'_>) -> Names {
-        self.names(subject).unwrap_or_default()
+    pub fn cutoff_names(&self, subject: CutoffSubject<'_>) -> CutoffVector {
+        self.stored_cutoffs(subject).unwrap_or_default()
     }
 
-    /// Returns true if something was revoked: a cutoff of its subjects is known here, and was not `known` when it was issued.
-    pub fn voids(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> bool {
-        subjects.iter().enumerate().any(|(place, subject)| {
-            let names = self.names(*subject);
-            let Some(known) = known.0.get(place) else { return names.is_some() };
+    /// Returns true if one of the subjects has a cutoff that was not `known` when the credential was issued.
+    pub fn is_revoked_by_cutoff(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> bool {
+        subjects.iter().enumerate().any(|(index, subject)| {
+            let names = self.stored_cutoffs(*subject);
+            let Some(known) = known.0.get(index) else { return names.is_some() };
             // An awaited mark also counts after its cutoff has expired.
             names.is_some_and(|names| !known.0.covers(&names.0))
                 || known.0.iter().any(|(author, _)| self.has_awaited_mark(*subject, known, author))
@@ -131,8 +136,8 @@ impl View {
 
     /// Returns true if a cutoff of these subjects was written after `issued`, according to the clock of its author. This is the fallback
     /// for values from older builds, which do not record the cutoffs that were known.
-    pub fn has_cutoff_after(&self, subjects: &[Subject<'_>], issued: Wall) -> bool {
-        let mut all = subjects.iter().filter_map(|subject| self.names(*subject));
+    pub fn has_cutoff_after(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> bool {
+        let mut all = subjects.iter().filter_map(|subject| self.stored_cutoffs(*subject));
         all.any(|names| names.0.iter().any(|(_, number)| Hlc(number).wall() > issued))
     }
 
@@ -145,19 +150,19 @@ impl View {
     /// Like [`View::knowing_own_cutoff`], without the cutoffs whose numbers are greater than `last`.
     pub(crate) fn with_own_cutoffs(&self, user: &str, known: &KnownCutoffs, last: u64) -> KnownCutoffs {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
-        let [everybody, of_user] = [0, 1].map(|place| known.0.get(place).cloned().unwrap_or_default());
+        let [everybody, of_user] = [0, 1].map(|index| known.0.get(index).cloned().unwrap_or_default());
         let mut of_user = of_user;
-        let names = self.names(Subject::User(user)).unwrap_or_default();
+        let names = self.stored_cutoffs(CutoffSubject::User(user)).unwrap_or_default();
         let authors = [own, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..own }];
         // The mark of this cutoff must not count as an awaited one.
-        of_user.0 = of_user.0.iter().filter(|(name, _)| !authors.map(awaiting).contains(name)).collect();
+        of_user.0 = of_user.0.iter().filter(|(name, _)| !authors.map(awaited_author).contains(name)).collect();
         for (author, number) in names.0.iter().filter(|(author, _)| last > 0 && authors.contains(author)) {
             of_user.0.raise(author, number.min(last));
         }
         KnownCutoffs(vec![everybody, of_user])
     }
 
-    fn names(&self, subject: Subject<'_>) -> Option<Names> {
-        Names::read(self.entries.get(&subject.entry())?)
+    fn stored_cutoffs(&self, subject: CutoffSubject<'_>) -> Option<CutoffVector> {
+        CutoffVector::read(self.entries.get(&subject.entry())?)
     }
 }

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use super::{FIRST_FACTOR_AUTHOR, Mark, Names, Subject, View};
+use super::{CutoffSubject, CutoffVector, FIRST_FACTOR_AUTHOR, Mark, View};
 use crate::crdt::{NodeId, ReplicaId};
 use crate::mutants::{self, Mutant};
 
@@ -14,37 +14,44 @@ use crate::mutants::{self, Mutant};
 const MAX_AWAITED: usize = 4;
 
 /// The name under which a credential records a cutoff of this author whose mark was missing.
-pub(super) fn awaiting(author: ReplicaId) -> ReplicaId {
+pub(super) fn awaited_author(author: ReplicaId) -> ReplicaId {
     ReplicaId { node: NodeId(author.node.0.map(|byte| !byte)), ..author }
 }
 
 /// The mark that is written directly after a cutoff of this subject.
-fn mark_of(subject: Subject<'_>) -> Option<Mark<'_>> {
+fn mark_of(subject: CutoffSubject<'_>) -> Option<Mark<'_>> {
     match subject {
-        Subject::Everybody => Some(Mark::Cluster),
-        Subject::User(user) => Some(Mark::User(user)),
-        Subject::Client(id) => Some(Mark::App(id)),
-        Subject::Access { user, client } => Some(Mark::Access { user, client }),
-        Subject::Acceptance | Subject::Mailbox(_) | Subject::Group(_) => None,
+        CutoffSubject::Everybody => Some(Mark::Cluster),
+        CutoffSubject::User(user) => Some(Mark::User(user)),
+        CutoffSubject::Client(id) => Some(Mark::App(id)),
+        CutoffSubject::Access { user, client } => Some(Mark::Access { user, client }),
+        CutoffSubject::Acceptance | CutoffSubject::Mailbox(_) | CutoffSubject::Group(_) => None,
     }
 }
 
 impl View {
     /// Adds a name for each of the subject's cutoffs whose mark may still arrive.
-    pub(super) fn with_awaited_marks(&self, subject: Subject<'_>, mut names: Names) -> Names {
+    pub(super) fn with_awaited_marks(&self, subject: CutoffSubject<'_>, mut names: CutoffVector) -> CutoffVector {
         let Some(mark) = mark_of(subject).filter(|_| !mutants::on(Mutant::EarlyCutoffMisses)) else { return names };
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let is_awaited =
             |(author, number): &(ReplicaId, u64)| *author != own && !self.has_mark(mark, *author, *number);
         let mut awaited: Vec<_> = names.0.iter().filter(is_awaited).collect();
         awaited.sort_by_key(|(_, number)| Reverse(*number));
-        names.0.extend(awaited.into_iter().take(MAX_AWAITED).map(|(author, number)| (awaiting(author), number)));
+        names
+            .0
+            .extend(awaited.into_iter().take(MAX_AWAITED).map(|(author, number)| (awaited_author(author), number)));
         names
     }
 
     /// Whether a credential that records these names awaited a mark of this author, and it has arrived.
-    pub(super) fn has_awaited_mark(&self, subject: Subject<'_>, known: &Names, author: ReplicaId) -> bool {
-        let number = known.0.get(awaiting(author));
+    pub(super) fn has_awaited_mark(
+        &self,
+        subject: CutoffSubject<'_>,
+        known: &CutoffVector,
+        author: ReplicaId,
+    ) -> bool {
+        let number = known.0.get(awaited_author(author));
         number > 0 && mark_of(subject).is_some_and(|mark| self.has_mark(mark, author, number))
     }
 

@@ -5,7 +5,8 @@ use minicbor::{Decode, Encode};
 use super::name::email_address;
 use super::text::check_text;
 use super::{
-    Collection, Credential, CredentialKind, Member, Requirements, Revocable, Sub, Subject, Validity, View, enforce,
+    Collection, CollectionValue, Credential, CredentialKind, CutoffSubject, Requirements, Revocable, Sub, Validity,
+    View, enforce,
 };
 use crate::config::Upstream;
 use crate::fault::Invalid;
@@ -49,12 +50,12 @@ pub enum ProfileSource<'a> {
 
 impl EmailChange {
     /// The subjects whose cutoffs invalidate a user's request.
-    pub fn subjects(user: &str) -> [Subject<'_>; 3] {
-        [Subject::Everybody, Subject::User(user), Subject::Mailbox(user)]
+    pub fn subjects(user: &str) -> [CutoffSubject<'_>; 3] {
+        [CutoffSubject::Everybody, CutoffSubject::User(user), CutoffSubject::Mailbox(user)]
     }
 }
 
-impl Member for EmailChange {
+impl CollectionValue for EmailChange {
     const COLLECTION: Collection = Collection(43);
     const NAME: &'static str = "email_changes";
 

@@ -1,17 +1,17 @@
-//! Expiring entries: facts that restrict something that clients or browsers hold, such as the revocation of a token. An entry is kept
-//! until the thing itself has expired by every clock within `max_clock_drift`. It is identified by a kind and 16 bytes, and may have
-//! a value.
+//! Expiring entries: replicated facts about credentials, such as the revocation of a token. An entry is kept until
+//! the credential has expired by every clock within `max_clock_drift`. It is identified by a kind and 16 bytes, and
+//! may have a value.
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::{grant, listed, roster, rotation, session_clients, user_code};
+use super::{grant, roster, rotation, session_clients, session_list, user_code};
 use crate::config::Config;
 use crate::crdt::{Entry, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector, write_hex};
 
 /// The most values that are kept for an entry of an unknown kind. Those that expire last stay.
 pub const MAX_UNKNOWN_VALUES: usize = 8;
-/// Bytes of a value.
+/// The maximum size of an entry's value.
 pub const MAX_ENTRY_BYTES: usize = 4096;
 
 /// A kind of entry, by its number on the wire and on disk.
@@ -23,8 +23,8 @@ impl EntryKind {
     pub const TOKEN: EntryKind = EntryKind(1);
     /// A session that ended, by its id.
     pub const SESSION: EntryKind = EntryKind(2);
-    /// The cutoffs of a subject. A session or token that does not list them as known is void. The id is a hash of the
-    /// subject.
+    /// A subject's cutoffs, by a hash of the subject. A session or token that does not record them as known is
+    /// revoked.
     pub const CUTOFF: EntryKind = EntryKind(3);
     /// The redemption of a grant's code.
     pub const REDEMPTION: EntryKind = EntryKind(4);
@@ -43,7 +43,7 @@ impl EntryKind {
     pub const STATEMENT: EntryKind = EntryKind(10);
     /// An invitation to join the cluster, by a hash of its public key.
     pub const INVITATION: EntryKind = EntryKind(11);
-    /// The open sessions and connected apps of a person, for the lists that they see. The id is their subject identifier.
+    /// A user's sessions and connected apps, for display. The ID is the subject identifier.
     pub const LISTED: EntryKind = EntryKind(12);
     /// The public half of a retired signing key, which still verifies ID token hints. The id is a hash of its kid.
     pub const RETIRED_KEY: EntryKind = EntryKind(15);
@@ -65,12 +65,12 @@ impl EntryKind {
     ];
 }
 
-/// The name of an entry.
+/// The key of an expiring entry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EntryId {
     /// Its kind.
     pub kind: EntryKind,
-    /// Which of the kind.
+    /// The entry's ID within its kind.
     pub id: [u8; 16],
     /// Distinguishes several values of one entry whose kind this build does not know and therefore cannot join. 0 for known kinds.
     slot: u64,
@@ -87,8 +87,9 @@ impl EntryKind {
         known.fold(0, |kinds, kind| kinds | kind.bit())
     }
 
-    /// Returns true if entries of this kind may be lost. No caller waits until peers have them, and the audit trail leaves them out.
-    pub fn is_unhurried(self) -> bool {
+    /// Returns true if entries of this kind may be lost. No caller waits for their replication, and the audit log
+    /// omits them.
+    pub fn is_best_effort(self) -> bool {
         self == EntryKind::LISTED
     }
 
@@ -120,7 +121,7 @@ impl EntryId {
     }
 
     /// The id under which a received value is stored. If the kind is not `known`, each value gets its own id.
-    pub fn arrived(kind: EntryKind, id: [u8; 16], value: &EntryValue, known: bool) -> EntryId {
+    pub fn for_received(kind: EntryKind, id: [u8; 16], value: &EntryValue, known: bool) -> EntryId {
         let slot = || u64::from_be_bytes(std::array::from_fn(|at| blake3::hash(value.bytes()).as_bytes()[at])).max(1);
         EntryId { kind, id, slot: if known { 0 } else { slot() } }
     }
@@ -181,15 +182,15 @@ impl Entry for EntryId {
     fn join(&self, one: &EntryValue, other: &EntryValue) -> EntryValue {
         match self.kind {
             EntryKind::CUTOFF => {
-                let mut names = Names::read(one).unwrap_or_default();
-                names.0.join(&Names::read(other).unwrap_or_default().0);
+                let mut names = CutoffVector::read(one).unwrap_or_default();
+                names.0.join(&CutoffVector::read(other).unwrap_or_default().0);
                 names.write()
             }
             EntryKind::REDEMPTION => grant::join(one, other),
             EntryKind::USER_CODE => user_code::join(one, other),
             EntryKind::ROTATION => rotation::join(one, other),
             EntryKind::SESSION_CLIENTS => session_clients::join(one, other),
-            EntryKind::LISTED => listed::join(one, other),
+            EntryKind::LISTED => session_list::join(one, other),
             EntryKind::STATEMENT => roster::join(self.id, one, other),
             // The other kinds have no values, or the same value on every node. If a newer build gave them another one, the
             // greater value wins, so that all nodes keep the same.
@@ -215,37 +216,38 @@ impl Fingerprint for EntryValue {
     }
 }
 
-/// The names of cutoffs: for each replica that wrote one, the greatest number. It includes all earlier cutoffs of that replica.
+/// A set of cutoffs, as the greatest number from each replica that wrote one. It includes all of that replica's
+/// earlier cutoffs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Names(pub VersionVector);
+pub struct CutoffVector(pub VersionVector);
 
 /// The length of a cutoff's name, which consists of the node id, the incarnation and a number.
 const NAME_BYTES: usize = 32;
 
-impl Names {
+impl CutoffVector {
     /// The name of a new cutoff of this replica.
-    pub fn one(replica: ReplicaId, number: u64) -> Names {
+    pub fn one(replica: ReplicaId, number: u64) -> CutoffVector {
         let mut names = VersionVector::new();
         names.raise(replica, number);
-        Names(names)
+        CutoffVector(names)
     }
 
     /// The names in a value.
-    pub fn read(value: &EntryValue) -> Option<Names> {
-        Names::from_bytes(value.bytes())
+    pub fn read(value: &EntryValue) -> Option<CutoffVector> {
+        CutoffVector::from_bytes(value.bytes())
     }
 
     /// The names in these bytes.
-    pub fn from_bytes(bytes: &[u8]) -> Option<Names> {
+    pub fn from_bytes(bytes: &[u8]) -> Option<CutoffVector> {
         let (names, rest) = bytes.as_chunks::<NAME_BYTES>();
         let mut vector = VersionVector::new();
         for name in names {
-            let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|place| name[at + place]));
-            let node = NodeId(std::array::from_fn(|place| name[place]));
+            let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|index| name[at + index]));
+            let node = NodeId(std::array::from_fn(|index| name[index]));
             let replica = ReplicaId { node, incarnation: Incarnation(number(16)) };
             vector.raise(replica, number(24));
         }
-        rest.is_empty().then_some(Names(vector))
+        rest.is_empty().then_some(CutoffVector(vector))
     }
 
     /// The names as bytes, in the order of the replicas.

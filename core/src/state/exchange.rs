@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::text::{MAX_URI_BYTES, check_text, check_texts, check_token};
-use super::{Collection, Member, Plain};
+use super::{Collection, CollectionValue, CrudCollection};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 
-/// Entries of each list.
+/// The maximum length of each list in a rule.
 const MAX_ENTRIES: usize = 128;
 
 /// A token exchange rule for one client. The rule's name is the client ID.
@@ -27,7 +27,7 @@ pub struct ExchangeRule {
     pub scopes: BTreeSet<String>,
 }
 
-impl Member for ExchangeRule {
+impl CollectionValue for ExchangeRule {
     const COLLECTION: Collection = Collection(21);
     const NAME: &'static str = "exchange_rules";
 
@@ -41,7 +41,7 @@ impl Member for ExchangeRule {
     }
 }
 
-impl Plain for ExchangeRule {
+impl CrudCollection for ExchangeRule {
     const NOUN: &'static str = "exchange-rule";
 
     fn check_id(id: &str) -> Result<(), Invalid> {

@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 
 use minicbor::{Decode, Encode};
 
-use super::{Collection, Member, SectionName, Sub, View};
+use super::{Collection, CollectionValue, SectionName, Sub, View};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
 /// Separates the login name and the subject identifier in the ID of a record.
-const BETWEEN: char = '\u{1f}';
+const SEPARATOR: char = '\u{1f}';
 
 /// What a lesser role could have chosen for a user, stored under [`Exposure::id`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -37,7 +37,7 @@ pub struct Exposure {
     pub accepted: BTreeSet<String>,
 }
 
-impl Member for Exposure {
+impl CollectionValue for Exposure {
     const COLLECTION: Collection = Collection(72);
     const NAME: &'static str = "credential_exposures";
 
@@ -57,11 +57,11 @@ impl Exposure {
 
     /// The ID of a user's record. Another user with the same name never overwrites it.
     pub fn id(user: &str, sub: Sub) -> String {
-        format!("{user}{BETWEEN}{sub}")
+        format!("{user}{SEPARATOR}{sub}")
     }
 
     pub(super) fn user_of(id: &str) -> &str {
-        id.split_once(BETWEEN).map_or(id, |(user, _)| user)
+        id.split_once(SEPARATOR).map_or(id, |(user, _)| user)
     }
 
     pub(crate) fn address_hash(address: &str) -> String {

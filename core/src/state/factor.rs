@@ -1,5 +1,5 @@
-//! Second factors and passkeys. Authenticator apps, passkeys and recovery codes have their own cells. Each names the person, so that
-//! somebody who gets the same login name later does not inherit them.
+//! Stores authenticator apps, passkeys and recovery codes, each in its own cell. Each records the user's subject
+//! identifier, so that a later user with the same login name does not inherit it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,7 +11,7 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
 use super::text::check_text;
-use super::{CellId, Collection, Member, ResetCounts, Sub, TotpKey, Value, View};
+use super::{CellId, Collection, CollectionValue, ResetCounts, Sub, TotpKey, Value, View};
 use crate::crdt::{Sibling, latest};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::fault::Invalid;
@@ -20,21 +20,21 @@ use crate::time::Wall;
 
 /// Bytes of the secret that an authenticator app shares with the cluster (RFC 4226, section 4).
 pub const AUTHENTICATOR_SECRET_BYTES: usize = 20;
-/// Passkeys of one person.
+/// The maximum number of passkeys per user.
 pub const MAX_PASSKEYS: usize = 20;
-/// Recovery codes of one person.
+/// The maximum number of recovery codes per user.
 pub const MAX_RECOVERY_CODES: usize = 16;
-/// The most bytes of a credential id (Web Authentication, section 4).
+/// The maximum length of a credential ID (Web Authentication, section 4).
 const MAX_CREDENTIAL_BYTES: usize = 1023;
 /// Separates user and credential in the id of a passkey. No login name can contain it, since login names are free of
 /// control characters.
-const BETWEEN: char = '\u{1f}';
+const SEPARATOR: char = '\u{1f}';
 
 /// An authenticator app. Its cell has the login name as its id.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Authenticator {
-    /// The person.
+    /// The user's subject identifier.
     #[n(0)]
     pub sub: Sub,
     /// The secret that the app shares with the cluster, or the digest of an imported [`TotpKey`].
@@ -49,8 +49,8 @@ pub struct Authenticator {
     pub resets: Option<ResetCounts>,
 }
 
-/// A passkey (Web Authentication). It is stored in two equal cells. The one under the login name is for lists. The one under the
-/// credential id finds the owner when somebody signs in without a login name.
+/// A passkey (Web Authentication), stored in two identical cells. The one under the login name is used for listing.
+/// The one under the credential ID identifies the owner in a sign-in without a login name.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Passkey {
@@ -68,7 +68,7 @@ pub struct Passkey {
     #[n(3)]
     #[cbor(with = "key_bytes")]
     pub key: JwsPublicKey,
-    /// What its owner calls it.
+    /// The display name that its owner chose.
     #[n(4)]
     pub name: String,
     /// When it was added.
@@ -86,15 +86,15 @@ pub struct Passkey {
     pub rp_id: Option<String>,
 }
 
-/// The unused recovery codes of a person. The id of the cell is the login name. While the cell exists, a password alone is not enough to
-/// sign in.
+/// A user's unused recovery codes, stored under the login name. While the cell exists, a password alone is not enough
+/// to sign in.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct RecoveryCodes {
-    /// The person.
+    /// The user's subject identifier.
     #[n(0)]
     pub sub: Sub,
-    /// The hashes of the recovery codes. A code has 80 random bits, so nobody finds it from its hash.
+    /// The hashes of the recovery codes. A code has 80 random bits, so a fast hash is sufficient.
     #[n(1)]
     pub hashes: Vec<ByteArray<16>>,
     /// The resets of the user's factors that were known when this was written. Older builds omit it.
@@ -129,22 +129,22 @@ mod key_bytes {
 impl Passkey {
     /// The id of the cell in which a user's passkey is listed.
     pub fn id(owner: &str, credential: &[u8]) -> String {
-        format!("{owner}{}", Passkey::finder(credential))
+        format!("{owner}{}", Passkey::lookup_id(credential))
     }
 
     /// The id of the cell by which a passkey is found without its owner.
-    pub fn finder(credential: &[u8]) -> String {
-        format!("{BETWEEN}{}", URL_SAFE_NO_PAD.encode(&Sha256::digest(credential)[..16]))
+    pub fn lookup_id(credential: &[u8]) -> String {
+        format!("{SEPARATOR}{}", URL_SAFE_NO_PAD.encode(&Sha256::digest(credential)[..16]))
     }
 
     /// The cells of this passkey.
     pub fn cells(&self) -> [CellId; 2] {
-        [Passkey::id(&self.owner, &self.credential), Passkey::finder(&self.credential)].map(CellId::of::<Passkey>)
+        [Passkey::id(&self.owner, &self.credential), Passkey::lookup_id(&self.credential)].map(CellId::of::<Passkey>)
     }
 }
 
 impl RecoveryCodes {
-    /// The hash of a recovery code of this person.
+    /// Hashes a recovery code, salted with the user's subject identifier.
     pub fn hash(sub: Sub, code: &str) -> [u8; 16] {
         let hash = Sha256::new().chain_update(b"symbolon recovery code 1\0").chain_update(sub.0).chain_update(code);
         let hash = hash.finalize();
@@ -152,7 +152,7 @@ impl RecoveryCodes {
     }
 }
 
-impl Member for Authenticator {
+impl CollectionValue for Authenticator {
     const COLLECTION: Collection = Collection(15);
     const NAME: &'static str = "authenticators";
     const IS_SECRET: bool = true;
@@ -162,7 +162,7 @@ impl Member for Authenticator {
     }
 }
 
-impl Member for Passkey {
+impl CollectionValue for Passkey {
     const COLLECTION: Collection = Collection(16);
     const NAME: &'static str = "passkeys";
 
@@ -176,7 +176,7 @@ impl Member for Passkey {
     }
 }
 
-impl Member for RecoveryCodes {
+impl CollectionValue for RecoveryCodes {
     const COLLECTION: Collection = Collection(17);
     const NAME: &'static str = "recovery_codes";
 
@@ -228,7 +228,7 @@ impl View {
 
     /// The passkey with this credential, if its owner still exists and still has it.
     pub fn passkey(&self, credential: &[u8]) -> Option<&Passkey> {
-        let owner = &self.get::<Passkey>(&Passkey::finder(credential))?.owner;
+        let owner = &self.get::<Passkey>(&Passkey::lookup_id(credential))?.owner;
         let listed = self.get::<Passkey>(&Passkey::id(owner, credential))?;
         let sub = self.user(owner)?.sub;
         let is_valid = listed.sub == sub && self.follows_resets(owner, sub, listed.resets.as_ref());
@@ -259,21 +259,21 @@ impl View {
         has && !mutants::on(Mutant::SecondFactorUnasked)
     }
 
-    /// The cells of all factors under a login name, including those of people who had the name before.
+    /// The cells of all factors under a login name, including those of its former users.
     pub fn factor_cells(&self, user: &str) -> Vec<CellId> {
-        let alone =
+        let single =
             [CellId::of::<Authenticator>(user), CellId::of::<RecoveryCodes>(user), CellId::of::<TotpKey>(user)];
         let own = self.passkey_ids(user).flat_map(|id| {
-            let finder = id.strip_prefix(user).unwrap_or_default();
-            [CellId::of::<Passkey>(id.clone()), CellId::of::<Passkey>(finder)]
+            let lookup_id = id.strip_prefix(user).unwrap_or_default();
+            [CellId::of::<Passkey>(id.clone()), CellId::of::<Passkey>(lookup_id)]
                 .into_iter()
                 .chain(self.passkey_handle_cells(id))
         });
-        alone.into_iter().chain(own).filter(|cell| self.value(cell.collection, &cell.id).is_some()).collect()
+        single.into_iter().chain(own).filter(|cell| self.value(cell.collection, &cell.id).is_some()).collect()
     }
 
     fn passkey_ids<'a>(&'a self, user: &str) -> impl Iterator<Item = &'a std::sync::Arc<str>> + use<'a> {
-        let prefix = format!("{user}{BETWEEN}");
+        let prefix = format!("{user}{SEPARATOR}");
         self.ids(Passkey::COLLECTION, &prefix).take_while(move |id| id.starts_with(&prefix))
     }
 }

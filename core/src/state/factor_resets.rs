@@ -5,7 +5,7 @@
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
-use super::{Collection, Member, Names, Sub, View};
+use super::{Collection, CollectionValue, CutoffVector, Sub, View};
 use crate::crdt::ReplicaId;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -28,22 +28,22 @@ pub struct FactorResets {
 #[cbor(transparent)]
 pub struct Enrolments(#[n(0)] pub FactorResets);
 
-/// The number of resets that each replica has made, in the encoding of [`Names`].
+/// The number of resets that each replica has made, in the encoding of [`CutoffVector`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ResetCounts(#[n(0)] ByteVec);
 
 impl ResetCounts {
-    fn of(names: &Names) -> ResetCounts {
+    fn of(names: &CutoffVector) -> ResetCounts {
         ResetCounts(names.to_bytes().into())
     }
 
-    fn names(&self) -> Names {
-        Names::from_bytes(&self.0).unwrap_or_default()
+    fn names(&self) -> CutoffVector {
+        CutoffVector::from_bytes(&self.0).unwrap_or_default()
     }
 }
 
-impl Member for FactorResets {
+impl CollectionValue for FactorResets {
     const COLLECTION: Collection = Collection(28);
     const NAME: &'static str = "factor_resets";
 
@@ -56,7 +56,7 @@ impl Member for FactorResets {
     }
 }
 
-impl Member for Enrolments {
+impl CollectionValue for Enrolments {
     const COLLECTION: Collection = Collection(37);
     const NAME: &'static str = "enrollments";
 
@@ -100,8 +100,8 @@ impl View {
         self.all_of_person::<FactorResets>(sub, user).next().is_some() || !self.resets(user, sub).0.is_empty()
     }
 
-    fn resets(&self, user: &str, sub: Sub) -> Names {
-        let mut names = Names::default();
+    fn resets(&self, user: &str, sub: Sub) -> CutoffVector {
+        let mut names = CutoffVector::default();
         let resets = self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>());
         let enrolments = self.all_of_person::<Enrolments>(sub, user).filter_map(|one| one.value.read::<Enrolments>());
         for one in resets.chain(enrolments.map(|one| &one.0)) {

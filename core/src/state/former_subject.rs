@@ -7,7 +7,7 @@ use imbl::OrdSet;
 use minicbor::{Decode, Encode};
 
 use super::text::{MAX_NAME_BYTES, check_text};
-use super::{CellId, Collection, Member, Sub, Value, View};
+use super::{CellId, Collection, CollectionValue, Sub, Value, View};
 use crate::codec;
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, DottedStore, latest};
@@ -93,12 +93,12 @@ impl SubjectOwner {
         Sub::parse(subject).map_or_else(|| subject.to_owned(), |sub| sub.to_string())
     }
 
-    fn is(&self, user: &str, sub: Sub) -> bool {
+    fn matches(&self, user: &str, sub: Sub) -> bool {
         self.sub == sub && self.user.as_deref() == Some(user)
     }
 }
 
-impl Member for FormerSubjects {
+impl CollectionValue for FormerSubjects {
     const COLLECTION: Collection = Collection(62);
     const NAME: &'static str = "former_subjects";
 
@@ -112,7 +112,7 @@ impl Member for FormerSubjects {
     }
 }
 
-impl Member for SubjectOwner {
+impl CollectionValue for SubjectOwner {
     const COLLECTION: Collection = Collection(61);
     const NAME: &'static str = "subject_owners";
 
@@ -207,7 +207,7 @@ impl View {
         let mut ids = contested.range(first..).take_while(|(name, _)| **name == *user).map(|(_, id)| &**id);
         ids.find(|id| {
             let cell = self.cell(SubjectOwner::COLLECTION, id);
-            cell.is_some_and(|cell| owners(cell).any(|owner| owner.is(user, sub) && has_rival(cell, owner)))
+            cell.is_some_and(|cell| owners(cell).any(|owner| owner.matches(user, sub) && has_rival(cell, owner)))
         })
     }
 
@@ -225,7 +225,7 @@ impl View {
         for sub in self.stored_subs(user).into_iter().filter(|_| self.knows(SubjectOwner::COLLECTION)) {
             let (own, former) = (sub.to_string(), self.former_subjects(user, sub));
             // The copy needs room for the other fields. A deletion must succeed even without it.
-            let copy = former.filter(|former| codec::bytes_of(*former).len() + 64 <= MAX_VALUE_BYTES);
+            let copy = former.filter(|former| codec::to_cbor(*former).len() + 64 <= MAX_VALUE_BYTES);
             for id in former.into_iter().flat_map(FormerSubjects::all).map(SubjectOwner::id).chain([own.clone()]) {
                 let is_rival = |owner: &&SubjectOwner| owner.user.as_deref() != Some(user) && self.is_present(owner);
                 let rivals: Vec<&SubjectOwner> = self.owners_of(&id).filter(is_rival).collect();
@@ -264,7 +264,7 @@ fn collection(
 
 /// Decodes without caching: the index reads every user.
 fn subs(cell: &Cell<Value>) -> impl Iterator<Item = Sub> {
-    cell.siblings().filter_map(|sibling| codec::value_of(sibling.value.raw()).ok())
+    cell.siblings().filter_map(|sibling| codec::from_cbor(sibling.value.raw()).ok())
 }
 
 fn owners(cell: &Cell<Value>) -> impl Iterator<Item = &SubjectOwner> {

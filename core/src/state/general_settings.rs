@@ -44,12 +44,12 @@ pub struct GeneralKey {
     pub replaces_option: bool,
     /// A description for administrators.
     pub about: &'static str,
-    stricter: Stricter,
+    stricter: StricterValue,
 }
 
 /// Which of two concurrent values wins. A flag counts as 0 or 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stricter {
+enum StricterValue {
     /// The key limits users or credentials, so every member must enforce it.
     Less,
     Greater,
@@ -64,7 +64,7 @@ const NAME_CHANGE: GeneralKey = GeneralKey {
     default: "true",
     replaces_option: false,
     about: "Whether users can change their own display name.",
-    stricter: Stricter::Less,
+    stricter: StricterValue::Less,
 };
 const EMAIL_CHANGE: GeneralKey = GeneralKey {
     name: "allow_email_change",
@@ -75,7 +75,7 @@ const NOTIFICATIONS: GeneralKey = GeneralKey {
     name: "notify_credential_changes",
     default: "false",
     about: "Whether users receive an email when their password or second factors change.",
-    stricter: Stricter::Greater,
+    stricter: StricterValue::Greater,
     ..NAME_CHANGE
 };
 const SESSION: GeneralKey = GeneralKey {
@@ -85,7 +85,7 @@ const SESSION: GeneralKey = GeneralKey {
     default: "480",
     replaces_option: true,
     about: "Lifetime of new sessions. Replaces each node's `tokens.session_ttl_s`.",
-    stricter: Stricter::Less,
+    stricter: StricterValue::Less,
 };
 const STAY_SIGNED_IN: GeneralKey = GeneralKey {
     name: "stay_signed_in_days",
@@ -116,14 +116,14 @@ const BACKUP_INTERVAL: GeneralKey = GeneralKey {
     default: "0",
     replaces_option: false,
     about: "Time between two scheduled backups of each node, or 0 for none.",
-    stricter: Stricter::MoreFrequent,
+    stricter: StricterValue::MoreFrequent,
 };
 const BACKUPS_KEPT: GeneralKey = GeneralKey {
     name: "keep",
     number: Some(("backups", 1..=365)),
     default: "7",
     about: "Number of scheduled backups that each node keeps.",
-    stricter: Stricter::Greater,
+    stricter: StricterValue::Greater,
     ..BACKUP_INTERVAL
 };
 pub(super) const AUDIT_RETENTION: GeneralKey = GeneralKey {
@@ -133,7 +133,7 @@ pub(super) const AUDIT_RETENTION: GeneralKey = GeneralKey {
     default: "365",
     replaces_option: false,
     about: "How long administrative and credential changes stay in the audit log.",
-    stricter: Stricter::Greater,
+    stricter: StricterValue::Greater,
 };
 
 /// When each node backs itself up.
@@ -198,16 +198,16 @@ impl GeneralKey {
     /// Orders the values of this key; the greatest is the strictest.
     pub(super) fn rank(&self, settings: &SectionSettings) -> (u64, bool) {
         let rank = match (self.stricter, self.value(Some(settings))) {
-            (Stricter::MoreFrequent, 0) => 0,
-            (Stricter::Less | Stricter::MoreFrequent, value) => u64::MAX - value,
-            (Stricter::Greater, value) => value,
+            (StricterValue::MoreFrequent, 0) => 0,
+            (StricterValue::Less | StricterValue::MoreFrequent, value) => u64::MAX - value,
+            (StricterValue::Greater, value) => value,
         };
         (rank, self.stored(settings).is_some())
     }
 
     /// The stored value, if a member that ignored it would be unsafe.
     pub(crate) fn restriction(&self, settings: Option<&SectionSettings>) -> Option<u64> {
-        self.stored(settings?).filter(|_| self.stricter == Stricter::Less)
+        self.stored(settings?).filter(|_| self.stricter == StricterValue::Less)
     }
 }
 

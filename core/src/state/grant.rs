@@ -5,7 +5,7 @@ use super::entry::{EntryId, EntryKind, EntryValue};
 use super::{CredentialKind, Requirements, Revocable, Validity, View};
 use crate::mutants::{self, Mutant};
 
-/// The name of a grant.
+/// The ID of a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantId(pub [u8; 16]);
 
@@ -13,7 +13,7 @@ pub struct GrantId(pub [u8; 16]);
 pub const REDEMPTION_BYTES: usize = 8;
 
 /// The redemption value that stands for two redemptions or more, and for a grant that was revoked.
-const OVER: [u8; REDEMPTION_BYTES] = [0xff; REDEMPTION_BYTES];
+const REVOKED: [u8; REDEMPTION_BYTES] = [0xff; REDEMPTION_BYTES];
 
 /// A request to assign a code to one redemption, addressed to the node that issued the code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,15 +41,15 @@ impl GrantId {
         EntryId::new(EntryKind::REDEMPTION, self.0)
     }
 
-    /// The value of a grant's redemption entry when the grant is over.
-    pub fn over() -> EntryValue {
-        EntryValue::new(&OVER)
+    /// The value of a revoked grant's redemption entry.
+    pub fn revoked_value() -> EntryValue {
+        EntryValue::new(&REVOKED)
     }
 }
 
-/// Of two redemptions neither counts.
+/// Merges two redemptions. If they differ, the code was reused and the grant is revoked.
 pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
-    if one == other { one.clone() } else { GrantId::over() }
+    if one == other { one.clone() } else { GrantId::revoked_value() }
 }
 
 impl Revocable for GrantId {
@@ -67,9 +67,9 @@ impl View {
     }
 
     /// Returns true if a grant has ended: it was revoked, its code was redeemed more than once, or two holders used its refresh tokens.
-    pub fn is_over(&self, grant: GrantId) -> bool {
+    pub fn is_grant_revoked(&self, grant: GrantId) -> bool {
         let value = self.entries.get(&grant.entry());
-        let is_over = value.is_some_and(|value| value.bytes() == OVER) || self.is_forked(grant);
-        is_over && !mutants::on(Mutant::StolenCodeServed)
+        let is_revoked = value.is_some_and(|value| value.bytes() == REVOKED) || self.is_forked(grant);
+        is_revoked && !mutants::on(Mutant::StolenCodeServed)
     }
 }

@@ -1,5 +1,5 @@
-//! Groups, and who belongs to them. A membership is a cell of its own, so that two administrators can add people to one group at the
-//! same time.
+//! Groups and memberships. Each membership has its own cell, so that two administrators can add users to one group
+//! concurrently.
 
 use minicbor::{Decode, Encode};
 use schemars::JsonSchema;
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::claims::{self, ClaimTypes, Claims};
 use super::text::check_text;
-use super::{Collection, Member, Sub, attributes};
+use super::{Collection, CollectionValue, Sub, attributes};
 use crate::fault::Invalid;
 
 /// Separates user and group in the id of a membership. Neither name can contain it, since both are free of control
 /// characters.
-const BETWEEN: char = '\u{1f}';
+const SEPARATOR: char = '\u{1f}';
 
 /// A group of users.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
@@ -54,21 +54,21 @@ pub struct Membership {
 impl Membership {
     /// The id of the cell of this user in this group.
     pub fn id(user: &str, group: &str) -> String {
-        format!("{user}{BETWEEN}{group}")
+        format!("{user}{SEPARATOR}{group}")
     }
 
-    /// What the ids of all memberships of a user begin with.
+    /// The common prefix of a user's membership IDs.
     pub fn prefix(user: &str) -> String {
-        format!("{user}{BETWEEN}")
+        format!("{user}{SEPARATOR}")
     }
 
-    /// User and group of an id.
+    /// Splits a cell ID into the user and the group.
     pub fn parse(id: &str) -> Option<(&str, &str)> {
-        id.split_once(BETWEEN)
+        id.split_once(SEPARATOR)
     }
 }
 
-impl Member for Group {
+impl CollectionValue for Group {
     const COLLECTION: Collection = Collection(13);
     const NAME: &'static str = "groups";
 
@@ -79,7 +79,7 @@ impl Member for Group {
     }
 }
 
-impl Member for Membership {
+impl CollectionValue for Membership {
     const COLLECTION: Collection = Collection(12);
     const NAME: &'static str = "memberships";
 

@@ -3,8 +3,9 @@
 use super::attributes::Attributes;
 use super::general_settings::AUDIT_RETENTION;
 use super::{
-    ApiToken, AppPassword, Client, Exposure, Group, Member, Membership, Namespace, ObjectKind, OffboardingSchedule,
-    Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant, UpstreamIdentity, Value, View, status,
+    ApiToken, AppPassword, Client, CollectionValue, Exposure, Group, Membership, Namespace, ObjectKind,
+    OffboardingSchedule, Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant, UpstreamIdentity, Value,
+    View, status,
 };
 use crate::crdt::Cell;
 use crate::mutants::{self, Mutant};
@@ -53,7 +54,11 @@ fn administrators_if(affects_role: bool) -> &'static [Permission] {
 }
 
 /// All concurrent values of a cell, and the one that replaces them.
-fn versions<'a, T: Member>(state: &'a View, id: &str, value: Option<&'a Value>) -> impl Iterator<Item = &'a T> {
+fn versions<'a, T: CollectionValue>(
+    state: &'a View,
+    id: &str,
+    value: Option<&'a Value>,
+) -> impl Iterator<Item = &'a T> {
     let stored = state.cell(T::COLLECTION, id).into_iter().flat_map(Cell::siblings).map(|sibling| sibling.value);
     stored.chain(value).filter_map(Value::read::<T>)
 }

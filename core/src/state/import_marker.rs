@@ -4,7 +4,7 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{CellId, Client, Collection, Group, Member, Sub, Value, View};
+use super::{CellId, Client, Collection, CollectionValue, Group, Sub, Value, View};
 use crate::fault::Invalid;
 
 /// Records that a user, group, app or scope of a source was imported.
@@ -59,7 +59,7 @@ impl View {
     }
 }
 
-impl Member for ImportMarker {
+impl CollectionValue for ImportMarker {
     const COLLECTION: Collection = Collection(65);
     const NAME: &'static str = "import_markers";
 

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
-use super::{AUTHENTICATOR_SECRET_BYTES, CellId, Collection, Member, Passkey, Sub, View};
+use super::{AUTHENTICATOR_SECRET_BYTES, CellId, Collection, CollectionValue, Passkey, Sub, View};
 use crate::codec;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
@@ -80,7 +80,7 @@ impl TotpKey {
 
     /// What the user's authenticator stores instead of a native secret.
     pub fn digest(&self) -> [u8; AUTHENTICATOR_SECRET_BYTES] {
-        let hash = blake3::derive_key("symbolon 2026 digest of an imported TOTP key", &codec::bytes_of(self));
+        let hash = blake3::derive_key("symbolon 2026 digest of an imported TOTP key", &codec::to_cbor(self));
         std::array::from_fn(|at| hash[at])
     }
 }
@@ -97,7 +97,7 @@ impl PasskeyHandle {
     }
 }
 
-impl Member for TotpKey {
+impl CollectionValue for TotpKey {
     const COLLECTION: Collection = Collection(63);
     const NAME: &'static str = "totp_keys";
     const IS_SECRET: bool = true;
@@ -111,7 +111,7 @@ impl Member for TotpKey {
     }
 }
 
-impl Member for PasskeyHandle {
+impl CollectionValue for PasskeyHandle {
     const COLLECTION: Collection = Collection(64);
     const NAME: &'static str = "passkey_handles";
 

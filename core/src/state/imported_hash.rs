@@ -9,7 +9,7 @@ use minicbor::{Decode, Encode};
 use subtle::ConstantTimeEq;
 
 use super::text::check_text;
-use super::{ClientSecret, Collection, Credential, Member, View, status};
+use super::{ClientSecret, Collection, CollectionValue, Credential, View, status};
 use crate::crdt::VersionVector;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -106,20 +106,20 @@ impl View {
         let belongs = |imported: &ImportedPassword| {
             imported.reference == credential.password || mutants::on(Mutant::RehashOutlivesPassword)
         };
-        self.latest_of(user, belongs).filter(|_| self.knows(ImportedPassword::COLLECTION))
+        self.latest_matching(user, belongs).filter(|_| self.knows(ImportedPassword::COLLECTION))
     }
 
     /// The imported hash of a client's current or former secret.
     pub fn imported_secret(&self, id: &str) -> Option<&ImportedSecret> {
         self.cell(ImportedSecret::COLLECTION, id).filter(|_| self.knows(ImportedSecret::COLLECTION))?;
         let ClientSecret { current, former, .. } = self.client_secret(id)?;
-        self.latest_of(id, |imported: &ImportedSecret| {
+        self.latest_matching(id, |imported: &ImportedSecret| {
             imported.reference == *current || former.as_ref().is_some_and(|former| former.hash == imported.reference)
         })
     }
 }
 
-impl Member for ImportedPassword {
+impl CollectionValue for ImportedPassword {
     const COLLECTION: Collection = Collection(59);
     const NAME: &'static str = "imported_passwords";
     const IS_SECRET: bool = true;
@@ -130,7 +130,7 @@ impl Member for ImportedPassword {
     }
 }
 
-impl Member for ImportedSecret {
+impl CollectionValue for ImportedSecret {
     const COLLECTION: Collection = Collection(60);
     const NAME: &'static str = "imported_client_secrets";
     const HIDDEN_BY: Option<Collection> = Some(status::CLIENTS);

@@ -12,8 +12,8 @@ use sha2::{Digest, Sha256};
 
 use super::text::{check_name, check_text};
 use super::{
-    Collection, CredentialKind, Group, KnownWrites, Mark, Member, Names, Rejection, Requirements, Revocable, Sub,
-    Subject, Validity, View, enforce, status,
+    Collection, CollectionValue, CredentialKind, CutoffSubject, CutoffVector, Group, KnownWrites, Mark, Rejection,
+    Requirements, Revocable, Sub, Validity, View, enforce, status,
 };
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
@@ -44,10 +44,10 @@ pub struct UserInvitation {
     /// The number of accounts that it may create.
     #[n(4)]
     pub max_uses: u32,
-    /// The groups of new users, each with its known cutoffs in the encoding of [`Names`].
+    /// The groups of new users, each with its known cutoffs in the encoding of [`CutoffVector`].
     #[n(5)]
     pub groups: BTreeMap<String, ByteVec>,
-    /// The known cutoffs of [`Subject::Everybody`].
+    /// The known cutoffs of [`CutoffSubject::Everybody`].
     #[n(6)]
     pub cutoffs: ByteVec,
     /// The administrator who created it; `None` for the operator.
@@ -65,7 +65,7 @@ pub struct InvitationCreator {
     /// The subject identifier.
     #[n(1)]
     pub sub: Sub,
-    /// The user's known cutoffs, in the encoding of [`Names`].
+    /// The user's known cutoffs, in the encoding of [`CutoffVector`].
     #[n(2)]
     pub cutoffs: ByteVec,
     /// The writes that made the user an administrator, in the same encoding.
@@ -146,7 +146,7 @@ impl InvitationUse {
     }
 }
 
-impl Member for UserInvitation {
+impl CollectionValue for UserInvitation {
     const COLLECTION: Collection = Collection(44);
     const NAME: &'static str = "invitations";
 
@@ -165,7 +165,7 @@ impl Member for UserInvitation {
     }
 }
 
-impl Member for InvitationUse {
+impl CollectionValue for InvitationUse {
     const COLLECTION: Collection = Collection(45);
     const NAME: &'static str = "invitation_uses";
 
@@ -182,7 +182,7 @@ impl Revocable for (&str, &UserInvitation) {
         let (id, invitation) = *self;
         enforce(Mutant::InvitationOutlivesRevocation, require.mark(Mark::Invitation(id), &KnownWrites::default()))?;
         require.unexpired(invitation.expires)?;
-        require.cutoff(Subject::Everybody, &invitation.cutoffs)?;
+        require.cutoff(CutoffSubject::Everybody, &invitation.cutoffs)?;
         let Some(InvitationCreator { user, sub, cutoffs, role, api_token }) = &invitation.creator else {
             return Ok(());
         };
@@ -206,7 +206,7 @@ impl Revocable for PresetGroup<'_> {
     const KIND: CredentialKind = CredentialKind::UserInvitation;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        enforce(Mutant::InvitationGrantsRecreatedGroup, require.cutoff(Subject::Group(self.group), self.known))
+        enforce(Mutant::InvitationGrantsRecreatedGroup, require.cutoff(CutoffSubject::Group(self.group), self.known))
     }
 }
 
@@ -262,16 +262,16 @@ impl View {
     /// The dependencies of an invitation that this user creates now. `None` unless the user is an active administrator.
     pub(crate) fn invitation_creator(&self, user: &str) -> Option<InvitationCreator> {
         let sub = self.user(user).filter(|known| !known.is_disabled && self.is_admin(user))?.sub;
-        let mut role = Names::default();
+        let mut role = CutoffVector::default();
         for dot in self.membership_writes(user, self.admin_group()) {
             role.0.raise(dot.replica, dot.seq);
         }
-        let cutoffs = self.encoded_cutoffs(Subject::User(user));
+        let cutoffs = self.encoded_cutoffs(CutoffSubject::User(user));
         Some(InvitationCreator { api_token: None, user: user.to_owned(), sub, cutoffs, role: role.to_bytes().into() })
     }
 
     /// The known cutoffs of a subject, as an invitation stores them.
-    pub(crate) fn encoded_cutoffs(&self, subject: Subject<'_>) -> ByteVec {
-        self.cutoffs(&[subject]).0.first().map(Names::to_bytes).unwrap_or_default().into()
+    pub(crate) fn encoded_cutoffs(&self, subject: CutoffSubject<'_>) -> ByteVec {
+        self.cutoffs(&[subject]).0.first().map(CutoffVector::to_bytes).unwrap_or_default().into()
     }
 }

@@ -1,5 +1,5 @@
-//! Trusted issuers: their tokens let programs of another system get tokens here without a secret, and resource servers can introspect
-//! tokens of another cluster.
+//! Trusted external issuers. Their tokens let workloads obtain tokens here without a secret, and let resource servers
+//! introspect another cluster's tokens.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use super::client::json_text;
 use super::text::{MAX_URI_BYTES, check_name, check_text};
-use super::{Collection, Member, Plain};
+use super::{Collection, CollectionValue, CrudCollection};
 use crate::fault::Invalid;
 
-/// Subjects of one issuer.
+/// The maximum number of subjects per issuer.
 const MAX_SUBJECTS: usize = 256;
-/// Bytes of its keys.
+/// The maximum size of an issuer's JWK Set.
 const MAX_JWKS_BYTES: usize = 16 << 10;
 
 /// An external token issuer that this server trusts.
@@ -51,16 +51,16 @@ pub struct TrustedIssuer {
 
 impl TrustedIssuer {
     /// Whether this subject gets tokens for a client.
-    pub fn vouches(&self, subject: &str, client: &str) -> bool {
-        let fits = |pattern: &str| match pattern.strip_suffix('*') {
-            Some(beginning) => subject.starts_with(beginning),
+    pub fn allows_subject(&self, subject: &str, client: &str) -> bool {
+        let matches = |pattern: &str| match pattern.strip_suffix('*') {
+            Some(prefix) => subject.starts_with(prefix),
             None => subject == pattern,
         };
-        self.subjects.iter().any(|(pattern, for_client)| for_client == client && fits(pattern))
+        self.subjects.iter().any(|(pattern, for_client)| for_client == client && matches(pattern))
     }
 }
 
-impl Member for TrustedIssuer {
+impl CollectionValue for TrustedIssuer {
     const COLLECTION: Collection = Collection(20);
     const NAME: &'static str = "trusted_issuers";
 
@@ -92,7 +92,7 @@ impl Member for TrustedIssuer {
     }
 }
 
-impl Plain for TrustedIssuer {
+impl CrudCollection for TrustedIssuer {
     const NOUN: &'static str = "trusted-issuer";
 
     fn check_id(id: &str) -> Result<(), Invalid> {

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::text::{check_address, check_redirect_uri, check_texts};
+use super::text::{check_https_url, check_redirect_uri, check_texts};
 use super::{Capability, Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -130,7 +130,7 @@ impl SectionSettings {
         if base.is_empty() {
             return Ok(());
         }
-        check_address("base_url", base)?;
+        check_https_url("base_url", base)?;
         if base.contains(['?', '#']) || base.ends_with('/') || base.split('/').skip(3).any(|part| part == "realms") {
             let problem = "must be the part of Keycloak's issuer URL before /realms, such as https://sso.example.org";
             return Err(Invalid::new("base_url", problem));
@@ -207,7 +207,7 @@ impl Client {
 pub(crate) fn check_wildcard_uri(field: &'static str, pattern: &str) -> Result<(), Invalid> {
     let is_prefix = |prefix: &&str| {
         let is_web = |url: Components<'_>| url.default_port().is_some() && url.path.ends_with('/');
-        !prefix.contains(['*', '?']) && Components::of(prefix).is_some_and(is_web)
+        !prefix.contains(['*', '?']) && Components::parse(prefix).is_some_and(is_web)
     };
     match pattern.strip_suffix('*').filter(is_prefix) {
         Some(prefix) => check_redirect_uri(field, prefix, true),

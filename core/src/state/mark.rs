@@ -66,7 +66,7 @@ impl<'a> Mark<'a> {
     /// The writes of this mark that a value in its cell stands for. See [`View::app_passwords_mark`].
     fn writes(self, sibling: Sibling<&Value>) -> Vec<Dot> {
         let replaced =
-            matches!(self, Mark::User(_)).then(|| codec::value_of::<KnownWrites>(sibling.value.raw()).ok());
+            matches!(self, Mark::User(_)).then(|| codec::from_cbor::<KnownWrites>(sibling.value.raw()).ok());
         replaced.flatten().map_or_else(|| vec![sibling.dot], |replaced| replaced.dots())
     }
 }
@@ -94,7 +94,7 @@ impl View {
     /// The value that revokes only a user's app passwords. Older builds read one cell for [`Mark::AppPasswords`] and
     /// [`Mark::User`], so the value preserves the writes of the latter, which it replaces.
     pub(crate) fn app_passwords_mark(&self, user: &str) -> Value {
-        Value::from_bytes(&codec::bytes_of(&self.known_writes(Mark::User(user)))[..])
+        Value::from_bytes(&codec::to_cbor(&self.known_writes(Mark::User(user)))[..])
     }
 
     pub(super) fn is_mark_known(&self, mark: Mark<'_>, known: &KnownWrites) -> bool {

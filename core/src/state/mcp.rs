@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use super::{AppProtocol, Client, Collection, DenialReason, Member, View, status};
+use super::{AppProtocol, Client, Collection, CollectionValue, DenialReason, View, status};
 use crate::config::MAX_MCP_CLIENT_ID_BYTES;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
@@ -21,7 +21,7 @@ const KEY_DIGITS: usize = 32;
 #[cbor(map)]
 pub struct McpServerMark {}
 
-impl Member for McpServerMark {
+impl CollectionValue for McpServerMark {
     const COLLECTION: Collection = Collection(53);
     const NAME: &'static str = "mcp_servers";
 
@@ -96,7 +96,7 @@ fn matches_url(entry: &str, url: &str) -> bool {
         return uri::are_equivalent(entry, url);
     }
     let url = uri::normalized(url).unwrap_or_default();
-    let Some(host) = Components::of(&url).and_then(|url| url.host) else { return false };
+    let Some(host) = Components::parse(&url).and_then(|url| url.host) else { return false };
     let host = host.trim_end_matches('.');
     match entry.strip_prefix('*') {
         Some(domain) => host.ends_with(domain),
@@ -129,7 +129,7 @@ impl View {
     }
 
     /// An MCP server with this URL that the user may not use, and the reason.
-    pub(crate) fn barred_mcp_server(&self, user: &str, url: &str, is_mfa: bool) -> Option<(&str, DenialReason)> {
+    pub(crate) fn denied_mcp_server(&self, user: &str, url: &str, is_mfa: bool) -> Option<(&str, DenialReason)> {
         let mut servers = self.mcp_servers_at(url).into_iter();
         servers.find_map(|(id, _)| Some((id, self.may_use_after(user, id, is_mfa).err()?)))
     }

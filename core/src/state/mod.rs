@@ -1,6 +1,6 @@
 //! The domain made of cells, expiring entries and signed records: what the cluster agrees on, and how it is read.
 //!
-//! A collection is a file with its type, and a line in [`TABLE`]. Nothing here changes but through the types of [`crate::crdt`], and
+//! A collection is a file with its type, and a line in [`COLLECTIONS`]. Nothing here changes but through the types of [`crate::crdt`], and
 //! nothing here knows messages or peers.
 
 mod access;
@@ -19,6 +19,7 @@ pub(crate) mod claim_mapping;
 pub(crate) mod claims;
 mod client;
 mod client_auth;
+mod collection;
 mod consent;
 mod cutoff;
 mod early_cutoff;
@@ -30,7 +31,6 @@ mod factor;
 mod factor_resets;
 mod factor_usability;
 mod former_subject;
-mod found;
 mod general_settings;
 mod grant;
 mod group;
@@ -41,11 +41,10 @@ mod imported_hash;
 mod invitation;
 mod issuer;
 mod keycloak;
-mod listed;
 mod mark;
 mod mcp;
-mod member;
 mod merge;
+mod missing_data;
 pub mod name;
 mod name_id;
 mod naming;
@@ -54,7 +53,6 @@ mod node_invitation;
 mod offboarding;
 mod ownership;
 mod peek;
-mod people_index;
 mod policy;
 mod proxy_target;
 mod read;
@@ -71,6 +69,7 @@ mod scope;
 mod search;
 mod sent_invitation;
 mod session_clients;
+mod session_list;
 mod settings;
 mod settings_index;
 mod settings_merge;
@@ -83,10 +82,11 @@ mod token_access;
 mod upstream_identity;
 mod user;
 mod user_code;
+mod user_index;
+mod user_lookup;
 mod validity;
 mod value;
 mod view;
-mod wanted;
 mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
@@ -103,14 +103,18 @@ pub use availability::{Activity, WriteKind};
 pub use capability::Capability;
 pub use cell_id::CellId;
 pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_CLAIM_MAPPINGS};
-pub use claims::{ClaimTypes, Claims, OwnClaims, TOKEN_CLAIMS};
+pub use claims::{ClaimTypes, Claims, CustomClaims, TOKEN_CLAIMS};
 pub use client::{Client, MAX_ACCESS_TTL_S};
 pub use client_auth::{ClientAuthMethod, ClientSecret, FormerSecret, SharedSecrets};
+pub use collection::{
+    COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudCollection, CrudOperations, Release,
+    schema_of,
+};
 pub use consent::Consent;
 pub(crate) use cutoff::FIRST_FACTOR_AUTHOR;
-pub use cutoff::{KnownCutoffs, Subject};
+pub use cutoff::{CutoffSubject, KnownCutoffs};
 pub use email_change::{EmailChange, ProfileSource};
-pub use entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES, Names};
+pub use entry::{CutoffVector, EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES};
 pub use exchange::ExchangeRule;
 pub use exposure::Exposure;
 pub use factor::{
@@ -119,7 +123,6 @@ pub use factor::{
 pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
 pub use factor_usability::PasskeyLockout;
 pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, SubjectUse};
-pub use found::Aliases;
 pub use general_settings::{BackupSchedule, GeneralKey, GeneralSection};
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
@@ -133,34 +136,33 @@ pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInv
 pub use issuer::TrustedIssuer;
 pub(crate) use keycloak::check_wildcard_uri;
 pub use keycloak::{REALM_ENDPOINTS, REALM_PROTOCOL_PATH, RealmEndpoint};
-pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_until};
 pub(crate) use mark::Mark;
 pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key};
 pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_key};
-pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, Release, TABLE, schema_of};
 pub use merge::{Conflict, ConflictVersion, MergeIndex};
 pub(crate) use merge::{Editable, keep_protective_changes};
+pub use missing_data::{DataKey, LookupQuorum, MissingData};
 pub use naming::{Claimant, NameCollision, NameFault};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub(crate) use node_invitation::{NodeInvitation, NodeInviter};
 pub use offboarding::{AppSessionEnd, CleanupApp, OffboardingRecord, OffboardingSchedule};
 pub use ownership::{AppliedMark, ObjectKind, Ownership};
-pub use people_index::PeopleIndex;
 pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};
 pub use proxy_target::{ProxyOrigin, is_public_path};
 pub use read::{TokenKey, User};
 pub use recent_audit::{RecentAuditEntries, TimedAuditEntry};
-pub use recovery::Unconfirmed;
-pub use replay_cache::{ReplayCache, Seen};
+pub use recovery::RecoveryMark;
+pub use replay_cache::{ReplayCache, ReplayStatus};
 pub(crate) use roles::RoleGroupConflict;
 pub use roles::RoleGroups;
 pub use roster::{Roster, Statement, StatementKind};
 pub use rotation::{Rotation, TAG_BYTES};
 pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};
 pub use scope::Scope;
-pub use search::PeopleSlice;
+pub use search::UserRange;
 pub use sent_invitation::{InvitationDelivery, SentInvitation};
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
+pub use session_list::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_entry_id, listed_until};
 pub use settings::{
     MAX_PROVIDERS, MAX_SITE_LOGO_BYTES, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,
 };
@@ -170,15 +172,25 @@ pub use site::{AppOrigin, SiteFault, SiteOrigin, normalized_origin};
 pub use subject_salt::SubjectSalt;
 pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub use upstream_identity::UpstreamIdentity;
-pub use user::{Address, Credential, Origin, Profile, Sub};
+pub use user::{Address, Credential, Profile, Sub, UsersFileMarker};
 pub use user_code::{DeviceRequest, UserCode};
+pub use user_index::UserIndex;
+pub use user_lookup::UserNameIndex;
 pub use validity::CredentialKind;
 pub(crate) use validity::{Rejection, Requirements, Revocable, Validity, enforce};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
-pub use wanted::{DataKey, LookupQuorum, MissingData};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
 
 // Released names.
 #[doc(hidden)]
 pub use self::{DataKey as Thing, DenialReason as Barred, MissingData as Wanted, StatementKind as Word};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    COLLECTIONS as TABLE, CollectionInfo as Kind, CollectionValue as Member, CrudCollection as Plain,
+    CrudOperations as PlainKind, CustomClaims as OwnClaims, CutoffSubject as Subject, CutoffVector as Names,
+    RecoveryMark as Unconfirmed, ReplayStatus as Seen, UserIndex as PeopleIndex, UserNameIndex as Aliases,
+    UserRange as PeopleSlice, UsersFileMarker as Origin, list_entry_id as list_of,
+};

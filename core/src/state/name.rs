@@ -1,6 +1,6 @@
-//! Normalizes the names that people type. Phones begin with a capital letter and add a space at the end, some systems write an accent as a
-//! separate character, and copied text contains invisible characters. All these variants have the same normalized form. Passwords are
-//! normalized too, but only where they lose nothing.
+//! Normalizes names that users type. Phones capitalize the first letter and append a space, some systems encode an
+//! accent as a separate character, and pasted text contains invisible characters. All these variants have the same
+//! normalized form. Passwords get a more conservative normalization.
 
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::decompose_compatible;
@@ -9,23 +9,23 @@ use zeroize::Zeroizing;
 use super::text::check_name;
 use crate::fault::Invalid;
 
-/// The most bytes of an e-mail address (RFC 5321, section 4.5.3.1.3, without the angle brackets).
+/// The maximum length of an email address (RFC 5321, section 4.5.3.1.3, without the angle brackets).
 const MAX_EMAIL_BYTES: usize = 254;
 /// The most rounds of normalization. One rule can make another one apply, but not many times; a test checks this for all characters.
 const MAX_STEPS: usize = 8;
 
 /// The normalized form by which names are compared (RFC 8265, section 3.3, for names that may have spaces): half-width and full-width
 /// letters become ordinary ones, then lower case and NFC. Spaces at the ends and invisible characters are removed.
-pub fn form(typed: &str) -> String {
+pub fn normalize_name(typed: &str) -> String {
     // An LDAP search may compare the full name of every user, and most are words of ASCII.
     if typed.split(' ').all(|word| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic())) {
         return typed.to_ascii_lowercase();
     }
     let mut form = typed.to_owned();
     for _ in 0..MAX_STEPS {
-        let next = match is_plain(&form) {
+        let next = match is_normalized_ascii(&form) {
             true => return form,
-            false => small(&spelled(&form)),
+            false => lowercase_words(&display_form(&form)),
         };
         if next == form {
             break;
@@ -35,16 +35,16 @@ pub fn form(typed: &str) -> String {
     form
 }
 
-/// A name as it was typed, with its capital letters, for people to read.
-pub fn spelled(typed: &str) -> String {
-    let mut seen = String::with_capacity(typed.len());
+/// Normalizes a name for display, preserving its case.
+pub fn display_form(typed: &str) -> String {
+    let mut visible = String::with_capacity(typed.len());
     for char in typed.chars().filter(|char| !is_invisible(*char)) {
         match char {
-            '\u{ff01}'..='\u{ffef}' => decompose_compatible(char, |char| seen.push(char)),
-            _ => seen.push(char),
+            '\u{ff01}'..='\u{ffef}' => decompose_compatible(char, |char| visible.push(char)),
+            _ => visible.push(char),
         }
     }
-    let words: Vec<&str> = seen.split_whitespace().collect();
+    let words: Vec<&str> = visible.split_whitespace().collect();
     words.join(" ").nfc().collect()
 }
 
@@ -55,7 +55,7 @@ pub fn spelled(typed: &str) -> String {
 pub fn new_login_name(typed: &str) -> Result<String, Invalid> {
     let inner = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
     check_visible("user", inner)?;
-    let name = form(typed);
+    let name = normalize_name(typed);
     check_name("user", &name)?;
     Ok(name)
 }
@@ -67,9 +67,13 @@ pub(super) fn check_visible(field: &'static str, name: &str) -> Result<(), Inval
 }
 
 /// Whether two names have the same normalized form.
-pub(crate) fn is_same(one: &str, other: &str) -> bool {
+pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
     let is_word = |name: &str| name.bytes().all(|byte| byte.is_ascii_graphic());
-    if is_word(one) && is_word(other) { one.eq_ignore_ascii_case(other) } else { form(one) == form(other) }
+    if is_word(one) && is_word(other) {
+        one.eq_ignore_ascii_case(other)
+    } else {
+        normalize_name(one) == normalize_name(other)
+    }
 }
 
 /// Removes invisible characters, which could reorder or disguise a name. Joiners stay, because several scripts need
@@ -78,7 +82,7 @@ pub(crate) fn display_name(typed: &str) -> String {
     const JOINERS: [char; 2] = ['\u{200c}', '\u{200d}'];
     let is_kept = |char: &char| JOINERS.contains(char) || !is_invisible(*char);
     let name: String = typed.chars().filter(is_kept).collect();
-    if spelled(&name).is_empty() { String::new() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") }
+    if display_form(&name).is_empty() { String::new() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") }
 }
 
 /// Normalizes an e-mail address, by removing spaces at its ends.
@@ -87,18 +91,18 @@ pub(crate) fn display_name(typed: &str) -> String {
 /// If the text does not look like one e-mail address.
 pub fn email_address(typed: &str) -> Result<String, Invalid> {
     let address = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
-    let is_odd = |char: char| char.is_whitespace() || is_invisible(char) || r#"()<>[]:;,\""#.contains(char);
-    let has_shape = address.split_once('@').is_some_and(|(person, host)| {
-        !person.is_empty() && !host.contains('@') && host.split('.').all(|label| !label.is_empty())
+    let is_forbidden = |char: char| char.is_whitespace() || is_invisible(char) || r#"()<>[]:;,\""#.contains(char);
+    let has_shape = address.split_once('@').is_some_and(|(local_part, host)| {
+        !local_part.is_empty() && !host.contains('@') && host.split('.').all(|label| !label.is_empty())
     });
-    match has_shape && address.len() <= MAX_EMAIL_BYTES && !address.contains(is_odd) {
+    match has_shape && address.len() <= MAX_EMAIL_BYTES && !address.contains(is_forbidden) {
         true => Ok(address.nfc().collect()),
         false => Err(Invalid::new("email", "must be a single email address, such as eva@example.org")),
     }
 }
 
 /// The normalized form of a password, which is hashed (RFC 8265, section 4.2): NFC, with all kinds of spaces replaced by the ordinary one.
-pub fn password_form(typed: &str) -> Zeroizing<String> {
+pub fn normalize_password(typed: &str) -> Zeroizing<String> {
     // NFC makes no text longer than three times its length (Unicode Annex 15, section 10). So the buffer never grows, which would leave a
     // copy of the password in memory.
     let mut form = Zeroizing::new(String::with_capacity(3 * typed.len()));
@@ -107,17 +111,17 @@ pub fn password_form(typed: &str) -> Zeroizing<String> {
 }
 
 /// Returns true if the text may be an e-mail address.
-pub(super) fn is_address(typed: &str) -> bool {
+pub(super) fn looks_like_email(typed: &str) -> bool {
     typed.contains(['@', '＠'])
 }
 
 /// Returns true if a text is certainly normalized. Most are, and this check is fast.
-pub(super) fn is_plain(text: &str) -> bool {
+pub(super) fn is_normalized_ascii(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase())
 }
 
 /// Converts a text to lower case word by word, because a Σ at the end of a word becomes ς.
-fn small(text: &str) -> String {
+fn lowercase_words(text: &str) -> String {
     text.split_inclusive(|char: char| !char.is_alphabetic()).map(str::to_lowercase).collect()
 }
 
@@ -132,3 +136,7 @@ pub(crate) fn is_invisible(char: char) -> bool {
         _ => char.is_control() && !char.is_whitespace(),
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{display_form as spelled, normalize_name as form, normalize_password as password_form};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use minicbor::Decoder;
 
-use super::name::form;
-use super::{Client, PeopleSlice, Profile, View};
+use super::name::normalize_name;
+use super::{Client, Profile, UserRange, View};
 
 /// The CBOR key of [`Profile::claims`].
 const CLAIMS_KEY: u32 = 17;
@@ -39,10 +39,10 @@ impl View {
     /// All users' values of a claim, normalized like usernames. This reads every profile, including concurrent versions.
     pub(crate) fn claim_values_in_use(&self, claim: &str) -> BTreeSet<String> {
         let mut values = BTreeSet::new();
-        for (_, cell) in self.profiles(&PeopleSlice::after("")) {
+        for (_, cell) in self.profiles(&UserRange::after("")) {
             for version in cell.siblings() {
                 has_value(version.value.raw(), claim, |value| {
-                    values.insert(form(value));
+                    values.insert(normalize_name(value));
                     false
                 });
             }
@@ -53,9 +53,9 @@ impl View {
     /// Whether any other user, even a disabled one, has this value of a claim. Values are compared like usernames,
     /// because many service providers ignore case.
     pub(crate) fn is_claim_of_another(&self, claim: &str, value: &str, user: &str) -> bool {
-        let wanted = form(value);
-        let is_same = |other: &str| form(other) == wanted;
-        self.profiles(&PeopleSlice::after("")).any(|(other, cell)| {
+        let wanted = normalize_name(value);
+        let is_same = |other: &str| normalize_name(other) == wanted;
+        self.profiles(&UserRange::after("")).any(|(other, cell)| {
             // Decoded profiles stay in memory, so only candidates are decoded.
             **other != *user
                 && cell.siblings().any(|it| has_value(it.value.raw(), claim, is_same).unwrap_or(true))

@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
-use super::name::{check_visible, form, is_same, new_login_name};
+use super::name::{check_visible, is_same_name, new_login_name, normalize_name};
 use super::text::check_name;
 use super::{
-    AppRule, Credential, Group, Mark, Member, Membership, Namespace, Origin, PeopleSlice, Profile, Sub, View, status,
+    AppRule, CollectionValue, Credential, Group, Mark, Membership, Namespace, Profile, Sub, UserRange,
+    UsersFileMarker, View, status,
 };
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -100,7 +101,7 @@ impl View {
     pub fn claim_name(&self, namespace: Namespace, typed: &str, by: Claimant<'_>) -> Result<String, NameFault> {
         match (namespace, by) {
             // An owner can always return to its key, even if that is not normalized or collides with another.
-            (Namespace::Users, Claimant::Rename(key)) if is_same(typed, key) => Ok(key.to_owned()),
+            (Namespace::Users, Claimant::Rename(key)) if is_same_name(typed, key) => Ok(key.to_owned()),
             (Namespace::Groups, Claimant::Rename(key)) if typed == key => Ok(key.to_owned()),
             (Namespace::Users, _) => self.claim_username(typed, by),
             (Namespace::Groups, _) => self.check_group_name(typed, by).map(|()| typed.to_owned()),
@@ -111,14 +112,14 @@ impl View {
     pub fn similar_groups(&self) -> impl Iterator<Item = Vec<&str>> {
         let mut by_form = BTreeMap::<String, Vec<&str>>::new();
         for key in self.ids(Group::COLLECTION, "") {
-            by_form.entry(form(key)).or_default().push(key);
+            by_form.entry(normalize_name(key)).or_default().push(key);
         }
         by_form.into_values().filter(|keys| keys.len() > 1)
     }
 
     /// Like [`View::group_key`], but also finds the only group whose key differs from the text in case. It reads all
     /// groups unless there is an exact match.
-    pub fn meant_group<'a>(&'a self, typed: &'a str) -> &'a str {
+    pub fn resolve_group<'a>(&'a self, typed: &'a str) -> &'a str {
         let key = self.group_key(typed);
         if self.get::<Group>(key).is_some() || self.confers_role(key) {
             return key;
@@ -131,7 +132,7 @@ impl View {
         if let Some(key) = self.key_namesake(typed).filter(|key| !by.owns(key)) {
             return Err(NameFault::Taken(Namespace::Users, key.to_string()));
         }
-        let name = form(typed);
+        let name = normalize_name(typed);
         if self.alias_owners(Namespace::Users, &name).iter().any(|(key, _)| !by.owns(key)) {
             return Err(NameFault::Taken(Namespace::Users, name));
         }
@@ -150,7 +151,7 @@ impl View {
                     || former != Some(name.as_str()) && self.is_marked(Mark::FormerName(&name))
             }
             Claimant::Visitor => {
-                !self.is_unheard_of(&name)
+                !self.is_name_unused(&name)
                     || self.is_denied(status::USERS, &name)
                     || self.may_be_former_name(&name)
                     || RESERVED.contains(&name.as_str())
@@ -162,11 +163,16 @@ impl View {
 
     /// Whether the users file lists a name, or cells that a new user would inherit remain under it.
     fn has_leftovers(&self, name: &str) -> bool {
-        let collections =
-            [Profile::COLLECTION, Sub::COLLECTION, Credential::COLLECTION, Origin::COLLECTION, status::USERS];
+        let collections = [
+            Profile::COLLECTION,
+            Sub::COLLECTION,
+            Credential::COLLECTION,
+            UsersFileMarker::COLLECTION,
+            status::USERS,
+        ];
         let prefix = Membership::prefix(name);
         self.ids(Membership::COLLECTION, &prefix).next().is_some_and(|id| id.starts_with(&prefix))
-            || !self.is_unheard_of(name)
+            || !self.is_name_unused(name)
             || collections.into_iter().any(|collection| self.value(collection, name).is_some())
     }
 
@@ -175,7 +181,7 @@ impl View {
     fn may_be_former_name(&self, name: &str) -> bool {
         self.is_marked(Mark::FormerName(name))
             || self.is_marked(Mark::User(name))
-            || self.ids(Origin::COLLECTION, "").any(|key| is_same(key, name))
+            || self.ids(UsersFileMarker::COLLECTION, "").any(|key| is_same_name(key, name))
     }
 
     fn is_marked(&self, mark: Mark<'_>) -> bool {
@@ -185,10 +191,10 @@ impl View {
 
     /// Whether a username spells a user's display name, as `gina.may` does for Gina May.
     fn is_display_name(&self, name: &str) -> bool {
-        let words = |text: &str| form(&text.replace(PUNCTUATION, " "));
+        let words = |text: &str| normalize_name(&text.replace(PUNCTUATION, " "));
         let wanted = words(name);
         let Some(first) = wanted.split(' ').next().filter(|word| !word.is_empty()) else { return false };
-        self.display_names_with(first, &PeopleSlice::after("")).any(|shown| words(shown) == wanted)
+        self.display_names_with(first, &UserRange::after("")).any(|shown| words(shown) == wanted)
     }
 
     fn check_group_name(&self, name: &str, by: Claimant<'_>) -> Result<(), NameFault> {
@@ -231,11 +237,12 @@ impl View {
         let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
         let sources = self.upstreams().chain(self.directory());
         let in_mappings = sources.flat_map(|source| source.groups.iter().map(|(_, group)| group));
-        self.group_key(name) != key && in_rules.chain(in_mappings).any(|other| other != key && is_same(other, name))
+        self.group_key(name) != key
+            && in_rules.chain(in_mappings).any(|other| other != key && is_same_name(other, name))
     }
 
     fn group_namesakes<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.ids(Group::COLLECTION, "").map(|key| &**key).filter(move |key| is_same(key, name))
+        self.ids(Group::COLLECTION, "").map(|key| &**key).filter(move |key| is_same_name(key, name))
     }
 }
 

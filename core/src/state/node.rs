@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, KemPublicKey, KeyId, PublicPoint, Signature, subject_key_id};
-use crate::state::{Capability, Collection, RoleGroups, Unconfirmed, WrappingKeyId};
+use crate::state::{Capability, Collection, RecoveryMark, RoleGroups, WrappingKeyId};
 use crate::time::Wall;
 
 /// A node's own record, as its author signed it.
@@ -43,7 +43,7 @@ pub struct NodeRecord {
     /// The role groups that the node applies. Older builds announce none.
     pub role_groups: Option<RoleGroups>,
     /// Set while the node's database is unconfirmed.
-    pub unconfirmed: Option<Unconfirmed>,
+    pub unconfirmed: Option<RecoveryMark>,
     /// When the node signed this record; 0 if the record has no such time.
     pub signed: Wall,
     /// The record as its author encoded it: the bytes that the signature covers.

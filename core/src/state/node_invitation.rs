@@ -44,7 +44,7 @@ pub(crate) struct NodeInvitation<'a> {
 impl NodeInviter {
     /// The entry that stores this record for an invitation.
     pub fn entry(&self, invitation: [u8; 16]) -> (EntryId, EntryValue) {
-        (inviter_entry(invitation), EntryValue::new(&codec::bytes_of(self)))
+        (inviter_entry(invitation), EntryValue::new(&codec::to_cbor(self)))
     }
 }
 
@@ -56,7 +56,7 @@ fn inviter_entry(invitation: [u8; 16]) -> EntryId {
 impl NodeInvitation<'_> {
     /// The administrator on whom the invitation depends while it is unused.
     pub fn inviter(&self) -> Option<NodeInviter> {
-        codec::value_of(self.inviter?).ok()
+        codec::from_cbor(self.inviter?).ok()
     }
 
     /// The value of the invitation's entry after a revocation.

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 
-use super::listed::{apps_in, list_of, short};
+use super::session_list::{apps_in, list_entry_id, short_id};
 use super::text::check_text;
-use super::{AppProtocol, Capability, CellId, Client, Collection, Member, Sub, View, status};
+use super::{AppProtocol, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
 use crate::fault::Invalid;
 use crate::time::Wall;
 
@@ -106,7 +106,7 @@ impl AppSessionEnd {
     }
 }
 
-impl Member for OffboardingSchedule {
+impl CollectionValue for OffboardingSchedule {
     const COLLECTION: Collection = Collection(75);
     const NAME: &'static str = "offboarding_schedules";
 
@@ -119,7 +119,7 @@ impl Member for OffboardingSchedule {
     }
 }
 
-impl Member for OffboardingRecord {
+impl CollectionValue for OffboardingRecord {
     const COLLECTION: Collection = Collection(76);
     const NAME: &'static str = "offboarding_records";
 
@@ -176,13 +176,13 @@ impl View {
         let Some(known) = self.user(user) else { return Vec::new() };
         let record = self.offboarding_record(user);
         let disabled_at = self.written(status::USERS, user).filter(|_| self.is_denied(status::USERS, user));
-        let listed = self.entries.get(&list_of(known.sub)).into_iter().flat_map(apps_in);
+        let listed = self.entries.get(&list_entry_id(known.sub)).into_iter().flat_map(apps_in);
         let mut used: BTreeSet<_> = listed.map(|(id, _)| id).collect();
-        used.extend(self.consents(user).map(|(client, _)| short(client)));
-        used.extend(self.stored_app_passwords(user).map(|(_, password)| short(&password.client)));
+        used.extend(self.consents(user).map(|(client, _)| short_id(client)));
+        used.extend(self.stored_app_passwords(user).map(|(_, password)| short_id(&password.client)));
         let mut apps = Vec::from_iter(self.all::<Client>("").filter_map(|(id, client)| {
             let recorded = record.and_then(|record| record.apps.get(&**id)).copied();
-            let was_used = recorded == Some(true) || used.contains(&short(id));
+            let was_used = recorded == Some(true) || used.contains(&short_id(id));
             let is_assigned = || {
                 !client.is_service()
                     && disabled_at.is_none_or(|at| client.created <= at)

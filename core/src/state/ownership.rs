@@ -6,7 +6,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{CellId, Collection, Group, Member, Scope, Value, View, status};
+use super::{CellId, Collection, CollectionValue, Group, Scope, Value, View, status};
 use crate::codec;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
@@ -14,7 +14,7 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
 /// Separates the object and the configuration in the ID of an ownership record.
-const BETWEEN: char = '\u{1f}';
+const SEPARATOR: char = '\u{1f}';
 
 /// The kinds of objects that a configuration manages, in the order in which they are created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,25 +90,25 @@ impl ObjectKind {
 impl Ownership {
     /// The ID of a configuration's record for an object.
     pub fn id(kind: ObjectKind, key: &str, configuration: &str) -> String {
-        format!("{}/{key}{BETWEEN}{configuration}", kind.name())
+        format!("{}/{key}{SEPARATOR}{configuration}", kind.name())
     }
 
     /// The kind and key of the object, and the name of the configuration.
     pub fn parse(id: &str) -> Option<(ObjectKind, &str, &str)> {
         let (kind, rest) = id.split_once('/')?;
-        let (key, configuration) = rest.split_once(BETWEEN)?;
+        let (key, configuration) = rest.split_once(SEPARATOR)?;
         Some((ObjectKind::parse(kind)?, key, configuration))
     }
 
     /// The value that the files stated in the last run.
-    pub(crate) fn applied<T: Member>(&self) -> Option<T> {
-        codec::value_of(self.applied.as_ref()?).ok()
+    pub(crate) fn applied<T: CollectionValue>(&self) -> Option<T> {
+        codec::from_cbor(self.applied.as_ref()?).ok()
     }
 
-    pub(crate) fn set_applied<T: Member>(&mut self, value: &T) {
+    pub(crate) fn set_applied<T: CollectionValue>(&mut self, value: &T) {
         // The record has other fields too.
         self.applied =
-            Some(Some(codec::bytes_of(value)).filter(|it| it.len() <= MAX_VALUE_BYTES / 2).unwrap_or_default());
+            Some(Some(codec::to_cbor(value)).filter(|it| it.len() <= MAX_VALUE_BYTES / 2).unwrap_or_default());
     }
 
     /// Combines the records of concurrent runs.
@@ -186,7 +186,7 @@ impl View {
     }
 }
 
-impl Member for Ownership {
+impl CollectionValue for Ownership {
     const COLLECTION: Collection = Collection(68);
     const NAME: &'static str = "ownerships";
     const IS_SECRET: bool = true;
@@ -196,7 +196,7 @@ impl Member for Ownership {
     }
 }
 
-impl Member for AppliedMark {
+impl CollectionValue for AppliedMark {
     const COLLECTION: Collection = Collection(69);
     const NAME: &'static str = "applied_marks";
 

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::{Member, Profile, Sub, View, status};
+use super::{CollectionValue, Profile, Sub, View, status};
 use crate::codec;
 
 impl View {
@@ -15,7 +15,7 @@ impl View {
         }
         let mut siblings = self.cell(Profile::COLLECTION, name)?.siblings();
         let only = siblings.next().filter(|_| siblings.next().is_none());
-        let profile = only.and_then(|sibling| codec::value_of::<Profile>(sibling.value.raw()).ok());
+        let profile = only.and_then(|sibling| codec::from_cbor::<Profile>(sibling.value.raw()).ok());
         let profile = match profile.filter(|own| own.sub.is_none_or(|owner| owner == sub) && own.check().is_ok()) {
             Some(profile) => Cow::Owned(profile),
             // Conflicts are rare, and are resolved in one place.

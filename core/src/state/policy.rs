@@ -9,7 +9,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Collection, ConflictRule, Member, Membership, Origin, ResetCounts, Sub, View};
+use super::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, Sub, UsersFileMarker, View};
 use crate::config::{Policies, TwoFactorScope};
 use crate::crdt::{Cell, earliest, latest};
 use crate::fault::Invalid;
@@ -33,7 +33,7 @@ static UNREADABLE: LazyLock<ClusterPolicies> = LazyLock::new(|| {
         check_passwords: true,
         suspend_app_passwords: Some(true),
         require_recent_sign_in: Some(true),
-        ..Policies::LAXEST
+        ..Policies::LEAST_STRICT
     };
     ClusterPolicies { policies, since: BTreeMap::new(), author: None }
 });
@@ -144,7 +144,7 @@ impl Policies {
     }
 }
 
-impl Member for ClusterPolicies {
+impl CollectionValue for ClusterPolicies {
     const COLLECTION: Collection = Collection(35);
     const NAME: &'static str = "policies";
 
@@ -153,7 +153,7 @@ impl Member for ClusterPolicies {
     }
 }
 
-impl Member for FilePolicyStart {
+impl CollectionValue for FilePolicyStart {
     const COLLECTION: Collection = Collection(36);
     const NAME: &'static str = "file_policy_starts";
     const CHOICE: ConflictRule = ConflictRule::Earliest;
@@ -190,17 +190,18 @@ impl View {
         policies
     }
 
-    /// The value of [`Origin::policy_defaults`] for users who are imported now.
+    /// The value of [`UsersFileMarker::policy_defaults`] for users who are imported now.
     pub(crate) fn defaults_for_first_users(&self) -> Option<u32> {
         let is_empty = |collection| self.ids(collection, "").next().is_none();
-        (is_empty(Origin::COLLECTION) && is_empty(Sub::COLLECTION)).then_some(DEFAULTS_VERSION)
+        (is_empty(UsersFileMarker::COLLECTION) && is_empty(Sub::COLLECTION)).then_some(DEFAULTS_VERSION)
     }
 
     /// The earliest import decides, because a new node may import its users before it is introduced to a cluster.
     fn defaults_version(&self) -> u32 {
-        let cells = self.ids(Origin::COLLECTION, "").filter_map(|id| self.cell(Origin::COLLECTION, id));
+        let cells =
+            self.ids(UsersFileMarker::COLLECTION, "").filter_map(|id| self.cell(UsersFileMarker::COLLECTION, id));
         let first = earliest(cells.flat_map(Cell::siblings), self.latest_stamp());
-        first.and_then(|first| first.value.read::<Origin>()?.policy_defaults).unwrap_or(0)
+        first.and_then(|first| first.value.read::<UsersFileMarker>()?.policy_defaults).unwrap_or(0)
     }
 
     /// The stored values: none by default, and several after concurrent changes without a history.

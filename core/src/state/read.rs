@@ -6,8 +6,8 @@ use std::sync::{Arc, LazyLock};
 use super::cell_id::CellName;
 use super::merge::is_deleted;
 use super::{
-    CellId, Claims, Collection, ConflictRule, Credential, FormerSubjects, Group, Member, Membership, OwnClaims,
-    Profile, PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
+    CellId, Claims, Collection, CollectionValue, ConflictRule, Credential, CustomClaims, FormerSubjects, Group,
+    Membership, Profile, PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
 };
 use crate::crdt::{Cell, Dot, Hlc, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
@@ -74,11 +74,11 @@ impl View {
     pub fn written(&self, collection: Collection, id: &str) -> Option<Wall> {
         let stamp = |collection| Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.hlc);
         let own = stamp(collection)?;
-        Some(if own == Hlc::LOWEST { stamp(super::Origin::COLLECTION)? } else { own }.wall())
+        Some(if own == Hlc::LOWEST { stamp(super::UsersFileMarker::COLLECTION)? } else { own }.wall())
     }
 
     /// A member of a collection, unless it is denied. A member that this build cannot read is none.
-    pub fn get<T: Member>(&self, id: &str) -> Option<&T> {
+    pub fn get<T: CollectionValue>(&self, id: &str) -> Option<&T> {
         if !self.knows(T::COLLECTION) || T::HIDDEN_BY.is_some_and(|denials| self.is_denied(denials, id)) {
             return None;
         }
@@ -95,15 +95,19 @@ impl View {
 
     /// The latest value of a cell that belongs to the person who has this login name now. Values of people who had the name before are
     /// ignored.
-    pub fn of_user<T: Member>(&self, user: &str, id: &str) -> Option<&T> {
+    pub fn of_user<T: CollectionValue>(&self, user: &str, id: &str) -> Option<&T> {
         self.of_person(*self.get::<Sub>(user)?, id)
     }
 
-    fn of_person<T: Member>(&self, sub: Sub, id: &str) -> Option<&T> {
+    fn of_person<T: CollectionValue>(&self, sub: Sub, id: &str) -> Option<&T> {
         latest(self.all_of_person::<T>(sub, id), self.latest_stamp())?.value.read()
     }
 
-    pub(super) fn all_of_person<T: Member>(&self, sub: Sub, id: &str) -> impl Iterator<Item = Sibling<&Value>> {
+    pub(super) fn all_of_person<T: CollectionValue>(
+        &self,
+        sub: Sub,
+        id: &str,
+    ) -> impl Iterator<Item = Sibling<&Value>> {
         let cell = self.cell(T::COLLECTION, id);
         let is_theirs =
             move |value: &Value| value.read::<T>().is_some_and(|value| value.person().is_none_or(|of| of == sub));
@@ -132,7 +136,10 @@ impl View {
     }
 
     /// All members of a collection that are not denied, in the order of their ids, from `after` (exclusive) on.
-    pub fn all<'a, T: Member>(&'a self, after: &str) -> impl Iterator<Item = (&'a Arc<str>, &'a T)> + use<'a, T> {
+    pub fn all<'a, T: CollectionValue>(
+        &'a self,
+        after: &str,
+    ) -> impl Iterator<Item = (&'a Arc<str>, &'a T)> + use<'a, T> {
         self.ids(T::COLLECTION, after).filter_map(|id| Some((id, self.get::<T>(id)?)))
     }
 
@@ -256,13 +263,17 @@ impl View {
     }
 
     /// The claims of a user beyond their profile: first their own, then those of their groups.
-    pub fn own_claims<'a>(&'a self, user: &'a str) -> impl Iterator<Item = OwnClaims<'a>> + use<'a> {
+    pub fn own_claims<'a>(&'a self, user: &'a str) -> impl Iterator<Item = CustomClaims<'a>> + use<'a> {
         let own = self.user(user).map(|user| user.profile).and_then(|profile| {
-            Some(OwnClaims { group: None, values: profile.claims.as_ref()?, types: profile.claim_types.as_ref() })
+            Some(CustomClaims { group: None, values: profile.claims.as_ref()?, types: profile.claim_types.as_ref() })
         });
         let of_group = move |name| {
             let group = self.get::<Group>(name)?;
-            Some(OwnClaims { group: Some(name), values: group.claims.as_ref()?, types: group.claim_types.as_ref() })
+            Some(CustomClaims {
+                group: Some(name),
+                values: group.claims.as_ref()?,
+                types: group.claim_types.as_ref(),
+            })
         };
         own.into_iter().chain(self.groups_of(user).filter_map(of_group))
     }

@@ -3,14 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Subject, View};
+use super::{CutoffSubject, View};
 use crate::crdt::{Hlc, NodeId};
 use crate::time::Wall;
 
 /// Why a node's database is unconfirmed. A marked node never confirms another node's database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Unconfirmed {
+pub enum RecoveryMark {
     /// The database was lost or damaged, and the node started with an empty one.
     Lost,
     /// The database was restored from a backup.
@@ -19,34 +19,34 @@ pub enum Unconfirmed {
     Joining,
 }
 
-impl Unconfirmed {
+impl RecoveryMark {
     /// Whether the mark keeps the node from serving. A joining node has lost nothing, and must answer the requests
     /// that introduce it to its peers.
     pub fn blocks_serving(self) -> bool {
-        self != Unconfirmed::Joining
+        self != RecoveryMark::Joining
     }
 }
 
 impl View {
     /// The mark of this node's database, if it has one.
-    pub fn unconfirmed(&self) -> Option<Unconfirmed> {
+    pub fn unconfirmed(&self) -> Option<RecoveryMark> {
         self.mark_of(self.identity.node)
     }
 
     /// The mark in the latest known record of a node.
-    pub fn mark_of(&self, node: NodeId) -> Option<Unconfirmed> {
+    pub fn mark_of(&self, node: NodeId) -> Option<RecoveryMark> {
         self.nodes.get(&node)?.unconfirmed
     }
 
     /// Whether this node's database was lost or restored, and is still unconfirmed.
     pub fn is_recovering(&self) -> bool {
-        self.unconfirmed().is_some_and(Unconfirmed::blocks_serving)
+        self.unconfirmed().is_some_and(RecoveryMark::blocks_serving)
     }
 
     /// When an operator last accepted an unconfirmed database, as long as that cutoff is kept. Timestamps from a clock
     /// that is far ahead are ignored.
     pub fn last_acceptance(&self) -> Option<Wall> {
-        let cutoffs = self.cutoffs(&[Subject::Acceptance]);
+        let cutoffs = self.cutoffs(&[CutoffSubject::Acceptance]);
         let stamps = cutoffs.0.iter().flat_map(|names| names.0.iter()).map(|(_, stamp)| Hlc(stamp).wall());
         stamps.filter(|at| *at <= self.latest_stamp()).max()
     }

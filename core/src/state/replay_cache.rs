@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use crate::time::Wall;
 
 /// The most `jti` values that the replay cache holds at one time.
-const MAX_NAMES: usize = 1 << 17;
+const MAX_IDS: usize = 1 << 17;
 
 /// The used `jti` values, each with the time until which it is remembered.
 #[derive(Debug, Default)]
@@ -15,16 +15,16 @@ pub struct ReplayCache(Mutex<UsedValues>);
 
 #[derive(Debug, Default)]
 struct UsedValues {
-    names: BTreeMap<[u8; 16], Wall>,
-    ends: BTreeSet<(Wall, [u8; 16])>,
+    ids: BTreeMap<[u8; 16], Wall>,
+    by_expiry: BTreeSet<(Wall, [u8; 16])>,
 }
 
 /// The result of looking up a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Seen {
-    /// It was not.
+pub enum ReplayStatus {
+    /// The value is new, and has been recorded.
     First,
-    /// It was.
+    /// The value was used before.
     Again,
     /// The cache is full, so a replay could not be detected.
     Full,
@@ -32,26 +32,27 @@ pub enum Seen {
 
 impl ReplayCache {
     /// Checks whether a value is new, and remembers it until `until`.
-    pub fn check_and_insert(&self, name: [u8; 16], until: Wall, now: Wall) -> Seen {
-        let mut shown = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        while let Some((end, over)) = shown.ends.first().copied().filter(|(end, _)| *end < now) {
-            shown.ends.remove(&(end, over));
-            shown.names.remove(&over);
+    pub fn check_and_insert(&self, name: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
+        let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        while let Some((end, expired)) = used.by_expiry.first().copied().filter(|(end, _)| *end < now) {
+            used.by_expiry.remove(&(end, expired));
+            used.ids.remove(&expired);
         }
-        if shown.names.contains_key(&name) {
-            return Seen::Again;
+        if used.ids.contains_key(&name) {
+            return ReplayStatus::Again;
         }
-        if shown.names.len() >= MAX_NAMES {
-            return Seen::Full;
+        // Evicting an unexpired ID would allow its replay, so a full cache rejects new ones.
+        if used.ids.len() >= MAX_IDS {
+            return ReplayStatus::Full;
         }
-        shown.names.insert(name, until);
-        shown.ends.insert((until, name));
-        Seen::First
+        used.ids.insert(name, until);
+        used.by_expiry.insert((until, name));
+        ReplayStatus::First
     }
 
     /// The released name of [`ReplayCache::check_and_insert`].
     #[doc(hidden)]
-    pub fn show(&self, name: [u8; 16], until: Wall, now: Wall) -> Seen {
+    pub fn show(&self, name: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
         self.check_and_insert(name, until, now)
     }
 }
@@ -61,22 +62,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_counts_once_until_its_time_ends() {
-        let shown = ReplayCache::default();
-        assert_eq!(shown.check_and_insert([1; 16], Wall(100), Wall(0)), Seen::First);
-        assert_eq!(shown.check_and_insert([1; 16], Wall(100), Wall(100)), Seen::Again);
-        assert_eq!(shown.check_and_insert([2; 16], Wall(100), Wall(100)), Seen::First);
-        assert_eq!(shown.check_and_insert([1; 16], Wall(300), Wall(101)), Seen::First);
+    fn id_is_accepted_once_until_it_expires() {
+        let used = ReplayCache::default();
+        assert_eq!(used.check_and_insert([1; 16], Wall(100), Wall(0)), ReplayStatus::First);
+        assert_eq!(used.check_and_insert([1; 16], Wall(100), Wall(100)), ReplayStatus::Again);
+        assert_eq!(used.check_and_insert([2; 16], Wall(100), Wall(100)), ReplayStatus::First);
+        assert_eq!(used.check_and_insert([1; 16], Wall(300), Wall(101)), ReplayStatus::First);
     }
 
     #[test]
-    fn a_full_memory_forgets_nothing() {
-        let shown = ReplayCache::default();
+    fn full_replay_cache_rejects_new_ids_and_still_detects_replays() {
+        let used = ReplayCache::default();
         let name = |number: u32| std::array::from_fn(|at| number.to_be_bytes().get(at).copied().unwrap_or_default());
-        for number in 0..=u32::try_from(MAX_NAMES).expect("it is small") {
-            let expected = if (number as usize) < MAX_NAMES { Seen::First } else { Seen::Full };
-            assert_eq!(shown.check_and_insert(name(number), Wall(100), Wall(0)), expected);
+        for number in 0..=u32::try_from(MAX_IDS).expect("it is small") {
+            let expected = if (number as usize) < MAX_IDS { ReplayStatus::First } else { ReplayStatus::Full };
+            assert_eq!(used.check_and_insert(name(number), Wall(100), Wall(0)), expected);
         }
-        assert_eq!(shown.check_and_insert(name(0), Wall(100), Wall(0)), Seen::Again);
+        assert_eq!(used.check_and_insert(name(0), Wall(100), Wall(0)), ReplayStatus::Again);
     }
 }

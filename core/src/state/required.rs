@@ -2,8 +2,8 @@
 //! unsafely, so its peers refuse its gossip and its tokens, and raise an alarm.
 
 use super::{
-    Capability, Client, ClusterPolicies, Collection, McpServerMark, Member, NodeRecord, RoleGroups, SectionName,
-    StoredSection, View,
+    Capability, Client, ClusterPolicies, Collection, CollectionValue, McpServerMark, NodeRecord, RoleGroups,
+    SectionName, StoredSection, View,
 };
 
 /// Each capability is required while its collection has a member.

@@ -14,7 +14,7 @@ use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::time::Wall;
 
 /// Nodes record a key this long before its owner drops it. Every node does so, since the owner may run an older build.
-const LEAD: Duration = Duration::from_secs(3600);
+const LEAD_TIME: Duration = Duration::from_secs(3600);
 
 /// The value of the entry. All nodes derive the same bytes from the owner's record.
 #[derive(Encode, Decode)]
@@ -72,7 +72,7 @@ impl View {
     pub(crate) fn unrecorded_retired_keys(&self, now: Wall) -> Vec<(Wall, EntryId, EntryValue)> {
         let is_supported = self.entry_kinds() & EntryKind::RETIRED_KEY.bit() != 0;
         let record = |key: &Arc<TokenKey>| {
-            let expiry = unpublished(key).filter(|until| *until <= now.after(LEAD))?.after(MAX_SESSION_AGE);
+            let expiry = unpublished(key).filter(|until| *until <= now.after(LEAD_TIME))?.after(MAX_SESSION_AGE);
             let (id, public) = (entry(&key.published.kid), &key.published.public);
             if !is_supported || self.entries.expiry(&id).is_some_and(|known| known >= expiry) {
                 return None;
@@ -83,12 +83,12 @@ impl View {
                 algorithm: public.algorithm().name().to_owned(),
                 public: public.bytes().to_vec(),
             };
-            Some((expiry, id, EntryValue::new(&codec::bytes_of(&retired))))
+            Some((expiry, id, EntryValue::new(&codec::to_cbor(&retired))))
         };
         self.token_keys.values().filter_map(record).collect()
     }
 
     fn read_retired_key(&self, id: &EntryId) -> Option<RetiredKey> {
-        codec::value_of(self.entries.get(id)?.bytes()).ok()
+        codec::from_cbor(self.entries.get(id)?.bytes()).ok()
     }
 }

@@ -7,7 +7,7 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Capability, Collection, Group, Member, Membership, NodeRecord, Sub, View};
+use super::{Capability, Collection, CollectionValue, Group, Membership, NodeRecord, Sub, View};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 
@@ -58,7 +58,7 @@ impl RoleGroups {
     }
 }
 
-impl Member for RoleGroups {
+impl CollectionValue for RoleGroups {
     const COLLECTION: Collection = Collection(73);
     const NAME: &'static str = "role_groups";
 

@@ -19,15 +19,15 @@ use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey};
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
-/// The most statements of one member that count. That is enough to vouch for every other node.
-const MAX_OF_ONE_MEMBER: usize = MAX_MEMBERS + MAX_OUT;
+/// The maximum number of statements accepted from one member, which is enough to admit every other node.
+const MAX_STATEMENTS_PER_MEMBER: usize = MAX_MEMBERS + MAX_OUT;
 /// The number of members that vouch for the nodes which a leaving member had vouched for.
-const HEIRS: usize = 3;
+const SUCCESSORS: usize = 3;
 /// The most leaving members that are handled at one time.
 const MAX_LEAVERS: usize = 8;
-const TAG: &[u8] = b"symbolon/roster/v1\0";
+const SIGNATURE_CONTEXT: &[u8] = b"symbolon/roster/v1\0";
 
-/// What a statement says of its subject.
+/// What a statement asserts about its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum StatementKind {
     #[doc(hidden)]
@@ -62,10 +62,10 @@ impl StatementKind {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Statement {
-    /// What it says.
+    /// The kind of statement.
     #[n(0)]
     pub word: StatementKind,
-    /// Of whom.
+    /// The ID of the node or invitation that the statement is about.
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub subject: [u8; 16],
@@ -77,10 +77,10 @@ pub struct Statement {
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     pub invitation: Option<[u8; 16]>,
-    /// When it was said.
+    /// When the statement was signed.
     #[n(4)]
     pub made: Wall,
-    /// By the author.
+    /// The author's signature.
     #[n(5)]
     #[cbor(with = "minicbor::bytes")]
     pub signature: Signature,
@@ -94,17 +94,17 @@ pub struct Roster {
     /// The time of the last [`StatementKind::Reset`]. Earlier statements no longer count.
     since: Wall,
     statements: BTreeMap<[u8; 16], Arc<Statement>>,
-    brought: Brought,
+    admitted_by: AdmissionGraph,
     members: BTreeSet<NodeId>,
-    out: BTreeSet<NodeId>,
-    /// Two members that came through one invitation, each on its side of a partition. One of them may be a stranger.
-    doubled: Option<[NodeId; 2]>,
+    removed: BTreeSet<NodeId>,
+    /// Two members that joined with the same invitation on different sides of a partition. One may be an intruder.
+    duplicate_invitees: Option<[NodeId; 2]>,
     /// Entries without a valid statement or signature. They are kept, because all nodes must hold the same entries, but checked only once.
     unsigned: BTreeSet<[u8; 16]>,
 }
 
 /// The nodes that each member vouched for. `None` stands for the cluster key.
-type Brought = BTreeMap<Option<NodeId>, BTreeSet<NodeId>>;
+type AdmissionGraph = BTreeMap<Option<NodeId>, BTreeSet<NodeId>>;
 
 impl Statement {
     /// Signs a statement for the cluster with this cluster key.
@@ -128,7 +128,7 @@ impl Statement {
         key.is_some_and(|key| key.verify(&self.signed_bytes(cluster_key), &self.signature))
     }
 
-    /// Of whom it speaks.
+    /// The node that the statement is about.
     pub fn subject(&self) -> NodeId {
         NodeId(self.subject)
     }
@@ -140,12 +140,12 @@ impl Statement {
 
     /// The wire encoding of a statement.
     pub fn to_bytes(&self) -> Vec<u8> {
-        codec::bytes_of(self)
+        codec::to_cbor(self)
     }
 
     /// Reads [`Statement::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Option<Statement> {
-        codec::value_of(bytes).ok()
+        codec::from_cbor(bytes).ok()
     }
 
     /// The expiring entry that holds the statement. Its id is a hash of the statement, so nobody can replace it by another one.
@@ -164,8 +164,8 @@ impl Statement {
     /// The signed bytes. They contain the cluster key, so a statement is valid in one cluster only.
     fn signed_bytes(&self, cluster_key: &PublicPoint) -> Vec<u8> {
         let Statement { word, subject, author, invitation, made, .. } = self;
-        let said = codec::bytes_of(&(*word as u8, invitation.as_ref().map(|id| id.to_vec()), *made));
-        [TAG, cluster_key, subject, author, &said].concat()
+        let statement = codec::to_cbor(&(*word as u8, invitation.as_ref().map(|id| id.to_vec()), *made));
+        [SIGNATURE_CONTEXT, cluster_key, subject, author, &statement].concat()
     }
 }
 
@@ -201,8 +201,8 @@ impl Roster {
     }
 
     /// Returns true if this node was expelled, or left. It cannot join again before the next [`StatementKind::Reset`].
-    pub fn is_out(&self, node: NodeId) -> bool {
-        self.out.contains(&node)
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        self.removed.contains(&node)
     }
 
     /// Returns true if the statement with this id counts.
@@ -212,7 +212,7 @@ impl Roster {
 
     /// The number of nodes that left or were expelled.
     pub fn out_len(&self) -> usize {
-        self.out.len()
+        self.removed.len()
     }
 
     /// All members.
@@ -249,8 +249,8 @@ impl Roster {
                 continue;
             }
             let known = self.statements.get(&id.id).cloned();
-            let Some(said) = known.or_else(|| Statement::of_entry(id.id, value).map(Arc::new)) else { continue };
-            by_author.entry(said.author(&key)).or_default().push((id.id, said));
+            let Some(statement) = known.or_else(|| Statement::of_entry(id.id, value).map(Arc::new)) else { continue };
+            by_author.entry(statement.author(&key)).or_default().push((id.id, statement));
         }
         let mut authors = match mutants::on(Mutant::StrangersInvite) {
             true => by_author.keys().copied().collect(),
@@ -258,65 +258,76 @@ impl Roster {
         };
         let mut statements = BTreeMap::new();
         while let Some(author) = authors.pop() {
-            let said = by_author.remove(&author).unwrap_or_default().into_iter();
-            let signed = said.filter(|(id, said)| {
-                let is_signed = self.has(*id) || said.is_signed(crypto, &key);
+            let statement = by_author.remove(&author).unwrap_or_default().into_iter();
+            let signed = statement.filter(|(id, statement)| {
+                let is_signed = self.has(*id) || statement.is_signed(crypto, &key);
                 if !is_signed {
                     unsigned.insert(*id);
                 }
                 is_signed
             });
-            for (id, said) in signed.take(author.map_or(usize::MAX, |_| MAX_OF_ONE_MEMBER)) {
-                authors.extend((said.word == StatementKind::Admit).then(|| Some(said.subject())));
-                statements.insert(id, said);
+            for (id, statement) in signed.take(author.map_or(usize::MAX, |_| MAX_STATEMENTS_PER_MEMBER)) {
+                authors.extend((statement.word == StatementKind::Admit).then(|| Some(statement.subject())));
+                statements.insert(id, statement);
             }
         }
-        Roster { unsigned, ..Roster::concluded(key, statements) }
+        Roster { unsigned, ..Roster::from_verified(key, statements) }
     }
 
     /// Derives the members from statements whose signatures are valid.
-    fn concluded(key: PublicPoint, mut statements: BTreeMap<[u8; 16], Arc<Statement>>) -> Roster {
-        let anew = statements.values().filter(|said| said.word == StatementKind::Reset && said.author == key);
-        let since = anew.map(|said| said.made).max().unwrap_or(Wall(0));
-        statements.retain(|_, said| said.made >= since);
-        let (mut brought, mut out) = (Brought::new(), BTreeSet::new());
-        for said in statements.values() {
-            let author = said.author(&key);
-            let may_end =
-                || author.is_none_or(|author| author == said.subject()) || mutants::on(Mutant::MembersExpel);
-            if said.word == StatementKind::Admit {
-                brought.entry(author).or_default().insert(said.subject());
-            } else if said.word == StatementKind::Remove && may_end() && !mutants::on(Mutant::OutComesBack) {
-                out.insert(said.subject());
+    fn from_verified(key: PublicPoint, mut statements: BTreeMap<[u8; 16], Arc<Statement>>) -> Roster {
+        let resets =
+            statements.values().filter(|statement| statement.word == StatementKind::Reset && statement.author == key);
+        let since = resets.map(|statement| statement.made).max().unwrap_or(Wall(0));
+        statements.retain(|_, statement| statement.made >= since);
+        let (mut admitted_by, mut removed) = (AdmissionGraph::new(), BTreeSet::new());
+        for statement in statements.values() {
+            let author = statement.author(&key);
+            // Only the cluster key may expel another node, so that a compromised member cannot remove its peers.
+            let may_remove =
+                || author.is_none_or(|author| author == statement.subject()) || mutants::on(Mutant::MembersExpel);
+            if statement.word == StatementKind::Admit {
+                admitted_by.entry(author).or_default().insert(statement.subject());
+            } else if statement.word == StatementKind::Remove && may_remove() && !mutants::on(Mutant::OutComesBack) {
+                removed.insert(statement.subject());
             }
         }
-        let mut members = follow(&brought, |node| out.contains(&node));
+        let mut members = reachable_nodes(&admitted_by, |node| removed.contains(&node));
         if mutants::on(Mutant::ExpelledInviterTrusted) {
-            members = &follow(&brought, |_| false) - &out;
+            members = &reachable_nodes(&admitted_by, |_| false) - &removed;
         }
-        let doubled = doubled(&statements, &members);
-        Roster { key: Some(key), since, statements, brought, members, out, doubled, unsigned: BTreeSet::new() }
+        let duplicate_invitees = find_duplicate_invitees(&statements, &members);
+        Roster {
+            key: Some(key),
+            since,
+            statements,
+            admitted_by,
+            members,
+            removed,
+            duplicate_invitees,
+            unsigned: BTreeSet::new(),
+        }
     }
 
     /// Two members that joined with the same invitation.
-    pub fn doubled(&self) -> Option<[NodeId; 2]> {
-        self.doubled
+    pub fn duplicate_invitees(&self) -> Option<[NodeId; 2]> {
+        self.duplicate_invitees
     }
 
     /// The members that would remain without `leaver`. Another member must vouch for all others before `leaver` leaves.
     pub fn without(&self, leaver: NodeId) -> BTreeSet<NodeId> {
-        follow(&self.brought, |node| node == leaver || self.is_out(node))
+        reachable_nodes(&self.admitted_by, |node| node == leaver || self.is_removed(node))
     }
 
     /// Whether the cluster key itself vouched for `node`.
     pub fn is_by_key(&self, node: NodeId) -> bool {
-        self.brought.get(&None).is_some_and(|brought| brought.contains(&node))
+        self.admitted_by.get(&None).is_some_and(|admitted_by| admitted_by.contains(&node))
     }
 
-    /// The statements of the cluster key, by name.
+    /// The statements signed by the cluster key, with their IDs.
     pub fn by_key(&self) -> impl Iterator<Item = ([u8; 16], &Statement)> {
-        let by_key = self.statements.iter().filter(|(_, said)| Some(said.author) == self.key);
-        by_key.map(|(id, said)| (*id, &**said))
+        let by_key = self.statements.iter().filter(|(_, statement)| Some(statement.author) == self.key);
+        by_key.map(|(id, statement)| (*id, &**statement))
     }
 
     /// The statements of members, by id, that connect the selected members with the cluster key: a shortest chain for each,
@@ -324,27 +335,27 @@ impl Roster {
     pub(crate) fn admissions(&self, is_selected: impl Fn(NodeId) -> bool) -> BTreeMap<[u8; 16], &Statement> {
         let Some(key) = &self.key else { return BTreeMap::new() };
         let mut by_author: BTreeMap<Option<NodeId>, Vec<([u8; 16], &Statement)>> = BTreeMap::new();
-        for (id, said) in &self.statements {
-            if said.word == StatementKind::Admit && self.is_member(said.subject()) {
-                by_author.entry(said.author(key)).or_default().push((*id, &**said));
+        for (id, statement) in &self.statements {
+            if statement.word == StatementKind::Admit && self.is_member(statement.subject()) {
+                by_author.entry(statement.author(key)).or_default().push((*id, &**statement));
             }
         }
         let mut reached: BTreeMap<NodeId, ([u8; 16], &Statement)> = BTreeMap::new();
         let mut authors: VecDeque<Option<NodeId>> = VecDeque::from([None]);
         while let Some(author) = authors.pop_front() {
-            for (id, said) in by_author.remove(&author).unwrap_or_default() {
-                reached.entry(said.subject()).or_insert_with(|| {
-                    authors.push_back(Some(said.subject()));
-                    (id, said)
+            for (id, statement) in by_author.remove(&author).unwrap_or_default() {
+                reached.entry(statement.subject()).or_insert_with(|| {
+                    authors.push_back(Some(statement.subject()));
+                    (id, statement)
                 });
             }
         }
         let mut admissions = BTreeMap::new();
         let mut needed: Vec<NodeId> = self.members().filter(|node| is_selected(*node)).collect();
         while let Some(node) = needed.pop() {
-            let Some((id, said)) = reached.remove(&node) else { continue };
-            if let Some(author) = said.author(key) {
-                admissions.insert(id, said);
+            let Some((id, statement)) = reached.remove(&node) else { continue };
+            if let Some(author) = statement.author(key) {
+                admissions.insert(id, statement);
                 needed.push(author);
             }
         }
@@ -352,49 +363,56 @@ impl Roster {
     }
 
     /// Nodes that were not expelled themselves, but were vouched for only by nodes that are no longer members.
-    pub fn fallen(&self) -> impl Iterator<Item = NodeId> {
-        let all = follow(&self.brought, |_| false);
-        let fallen = all.into_iter().filter(|node| !self.is_member(*node) && !self.is_out(*node));
-        fallen.collect::<Vec<_>>().into_iter()
+    pub fn orphaned(&self) -> impl Iterator<Item = NodeId> {
+        let all = reachable_nodes(&self.admitted_by, |_| false);
+        let orphaned = all.into_iter().filter(|node| !self.is_member(*node) && !self.is_removed(*node));
+        orphaned.collect::<Vec<_>>().into_iter()
     }
 
-    /// Who came through this invitation.
+    /// A node that joined with this invitation.
     pub fn guest(&self, invitation: [u8; 16]) -> Option<NodeId> {
         self.guests(invitation).next()
     }
 
     /// All nodes that joined with this invitation, including former members. Only the invitation of a host can be used more than once.
     pub fn guests(&self, invitation: [u8; 16]) -> impl Iterator<Item = NodeId> + '_ {
-        let came = move |said: &&Statement| said.word == StatementKind::Admit && said.invitation == Some(invitation);
-        self.statements().filter(came).map(Statement::subject)
+        let joined = move |statement: &&Statement| {
+            statement.word == StatementKind::Admit && statement.invitation == Some(invitation)
+        };
+        self.statements().filter(joined).map(Statement::subject)
     }
 
     /// Returns true if this node left by itself and was not expelled.
     pub fn has_left(&self, node: NodeId) -> bool {
-        self.is_out(node)
-            && !self.by_key().any(|(_, said)| said.word == StatementKind::Remove && said.subject() == node)
+        self.is_removed(node)
+            && !self
+                .by_key()
+                .any(|(_, statement)| statement.word == StatementKind::Remove && statement.subject() == node)
     }
 
     /// All nodes that left by themselves and were not expelled.
     pub fn left(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.out.iter().copied().filter(|node| self.has_left(*node))
+        self.removed.iter().copied().filter(|node| self.has_left(*node))
     }
 
     /// The invitation through which a member joined, if it used one.
     pub fn invitation_of(&self, node: NodeId) -> Option<[u8; 16]> {
-        let mut brought =
-            self.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == node);
-        brought.find_map(|said| said.invitation)
+        let mut admitted_by = self
+            .statements()
+            .filter(|statement| statement.word == StatementKind::Admit && statement.subject() == node);
+        admitted_by.find_map(|statement| statement.invitation)
     }
 
     /// Returns true if `leaver` has asked other members to vouch for `node`.
     pub fn is_asked_for(&self, leaver: NodeId, node: NodeId) -> bool {
         let Some(key) = &self.key else { return false };
-        let asks = |said: &Statement| said.word == StatementKind::TakeOver && said.author(key) == Some(leaver);
-        self.statements().any(|said| asks(said) && said.subject() == node)
+        let asks = |statement: &Statement| {
+            statement.word == StatementKind::TakeOver && statement.author(key) == Some(leaver)
+        };
+        self.statements().any(|statement| asks(statement) && statement.subject() == node)
     }
 
-    /// The time when the cluster key last expelled a node. Older invitations are void.
+    /// When the cluster key last expelled a node. Older invitations are invalid.
     pub fn last_expulsion(&self) -> Wall {
         let by_key =
             |statement: &&Statement| statement.word == StatementKind::Remove && Some(&statement.author) == self.key();
@@ -411,35 +429,42 @@ impl Roster {
                 asked.entry(leaver).or_default().insert(statement.subject());
             }
         }
-        let of_leaver = |(leaver, resting): (NodeId, BTreeSet<NodeId>)| {
-            let standing = self.without(leaver);
+        let of_leaver = |(leaver, dependents): (NodeId, BTreeSet<NodeId>)| {
+            let remaining = self.without(leaver);
             // Several members take over from a leaving member, since some may be unreachable.
-            let is_heir = standing.iter().take(HEIRS).any(|node| *node == own);
-            let is_left = |node: &NodeId| is_heir && self.is_member(*node) && !standing.contains(node);
-            resting.into_iter().filter(is_left).collect::<Vec<_>>()
+            let is_successor = remaining.iter().take(SUCCESSORS).any(|node| *node == own);
+            let needs_admission = |node: &NodeId| is_successor && self.is_member(*node) && !remaining.contains(node);
+            dependents.into_iter().filter(needs_admission).collect::<Vec<_>>()
         };
         asked.into_iter().take(MAX_LEAVERS).flat_map(of_leaver).collect()
     }
 }
 
-fn doubled(statements: &BTreeMap<[u8; 16], Arc<Statement>>, members: &BTreeSet<NodeId>) -> Option<[NodeId; 2]> {
-    let mut guests: BTreeMap<[u8; 16], NodeId> = BTreeMap::new();
-    let came =
-        statements.values().filter(|said| said.word == StatementKind::Admit && members.contains(&said.subject()));
-    came.filter_map(|said| Some((said.invitation?, said.subject()))).find_map(|(invitation, node)| {
-        let first = *guests.entry(invitation).or_insert(node);
-        (first != node).then_some([first, node])
-    })
+fn find_duplicate_invitees(
+    statements: &BTreeMap<[u8; 16], Arc<Statement>>,
+    members: &BTreeSet<NodeId>,
+) -> Option<[NodeId; 2]> {
+    let mut invitees: BTreeMap<[u8; 16], NodeId> = BTreeMap::new();
+    let joined = statements
+        .values()
+        .filter(|statement| statement.word == StatementKind::Admit && members.contains(&statement.subject()));
+    joined.filter_map(|statement| Some((statement.invitation?, statement.subject()))).find_map(
+        |(invitation, node)| {
+            let first = *invitees.entry(invitation).or_insert(node);
+            (first != node).then_some([first, node])
+        },
+    )
 }
 
-/// The nodes to which a chain of statements leads from the cluster key, without the nodes for which `is_passed_over` returns true.
-fn follow(brought: &Brought, is_passed_over: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
+/// Returns the nodes that a chain of admissions connects with the cluster key, skipping those for which `is_excluded`
+/// returns true.
+fn reachable_nodes(admitted_by: &AdmissionGraph, is_excluded: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
     let (mut found, mut authors) = (BTreeSet::new(), vec![None]);
     if mutants::on(Mutant::StrangersInvite) {
-        authors.extend(brought.keys().copied());
+        authors.extend(admitted_by.keys().copied());
     }
     while let Some(author) = authors.pop() {
-        for node in brought.get(&author).into_iter().flatten().filter(|node| !is_passed_over(**node)) {
+        for node in admitted_by.get(&author).into_iter().flatten().filter(|node| !is_excluded(**node)) {
             if found.insert(*node) {
                 authors.push(Some(*node));
             }

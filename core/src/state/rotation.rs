@@ -1,5 +1,6 @@
-//! Refresh token rotation (RFC 9700, section 4.14.2): a public client gets a new refresh token with each use, and each token is valid once.
-//! An entry for each grant says which token was used last. If somebody presents an older one, the token was copied.
+//! Refresh token rotation (RFC 9700, section 4.14.2): a public client receives a new single-use refresh token with
+//! each refresh. An entry per grant records the token used last. Presenting an older one indicates that the token was
+//! copied.
 
 use super::View;
 use super::entry::{EntryId, EntryKind, EntryValue};
@@ -15,7 +16,7 @@ const FORK: [u8; TAG_BYTES] = [0xff; TAG_BYTES];
 /// The last token of a grant that was used, as far as is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rotation {
-    /// Its place in the line.
+    /// The token's position in the grant's sequence of refresh tokens.
     pub index: u32,
     /// Its tag.
     pub tag: [u8; TAG_BYTES],
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn joins_agree_whatever_their_order() {
+    fn join_result_is_independent_of_order() {
         let rotation = |index, tag, when| Rotation { index, tag: [tag; TAG_BYTES], when: Wall(when) }.write();
         let all = [
             rotation(1, 1, 5),

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroize as _;
 
 use super::text::{MAX_NAME_BYTES, check_text};
-use super::{AppProtocol, Collection, Member, View, status};
+use super::{AppProtocol, Collection, CollectionValue, View, status};
 use crate::fault::Invalid;
 use crate::time::Wall;
 
@@ -52,7 +52,7 @@ pub struct AppCertificates {
     pub creation: Option<[u8; 16]>,
 }
 
-impl Member for SamlCertificate {
+impl CollectionValue for SamlCertificate {
     const COLLECTION: Collection = Collection(56);
     const NAME: &'static str = "saml_certificates";
     const IS_SECRET: bool = true;
@@ -62,7 +62,7 @@ impl Member for SamlCertificate {
     }
 }
 
-impl Member for AppCertificates {
+impl CollectionValue for AppCertificates {
     const COLLECTION: Collection = Collection(57);
     const NAME: &'static str = "app_certificates";
 
@@ -106,7 +106,7 @@ impl View {
     /// The certificates of an existing SAML app.
     pub fn app_certificates(&self, app: &str) -> Option<&AppCertificates> {
         let client = self.app_using(AppProtocol::Saml, app)?;
-        self.latest_of(app, |certificates: &AppCertificates| certificates.creation == client.creation)
+        self.latest_matching(app, |certificates: &AppCertificates| certificates.creation == client.creation)
     }
 
     /// All SAML apps with their certificates, in the order of their IDs.

@@ -1,11 +1,11 @@
-//! Scope definitions: what a scope that clients may be granted means to people.
+//! Scope definitions, which describe scopes to users.
 
 use minicbor::{Decode, Encode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::text::{check_text, check_token};
-use super::{Collection, Member, Plain};
+use super::{Collection, CollectionValue, CrudCollection};
 use crate::fault::Invalid;
 
 /// A scope that clients may be granted.
@@ -20,7 +20,7 @@ pub struct Scope {
     pub description: String,
 }
 
-impl Member for Scope {
+impl CollectionValue for Scope {
     const COLLECTION: Collection = Collection(4);
     const NAME: &'static str = "scopes";
 
@@ -29,7 +29,7 @@ impl Member for Scope {
     }
 }
 
-impl Plain for Scope {
+impl CrudCollection for Scope {
     const NOUN: &'static str = "scope";
 
     fn check_id(id: &str) -> Result<(), Invalid> {

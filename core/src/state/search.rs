@@ -1,33 +1,32 @@
-//! Searches among users: by the beginning of a name, by group, and for disabled users. Profiles are scanned without keeping them in memory,
-//! so a search needs little memory even with a million users. A [`PeopleIndex`](super::PeopleIndex) tells which parts of the list are worth
-//! reading.
+//! Searches users by name prefix, group or disabled status. Profiles are scanned without being cached, so a search
+//! needs little memory even with a million users. A [`UserIndex`](super::UserIndex) selects the ranges to scan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use minicbor::Decoder;
 
-use super::name::form;
-use super::{CellId, Member, Membership, Namespace, Profile, Value, View, status};
+use super::name::normalize_name;
+use super::{CellId, CollectionValue, Membership, Namespace, Profile, Value, View, status};
 use crate::crdt::Cell;
 
 /// The CBOR keys of two fields of [`Profile`].
 const NAME: u32 = 0;
 const EMAIL: u32 = 8;
 
-/// A part of the list of people, which is sorted by login names.
+/// A range of the user list, which is sorted by login name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeopleSlice {
-    /// The last name before it.
+pub struct UserRange {
+    /// The exclusive lower bound.
     pub after: Arc<str>,
     /// The last login name in this part; `None` if the part reaches the end of the list.
     pub until: Option<Arc<str>>,
 }
 
-impl PeopleSlice {
-    /// Everybody who comes after this name.
-    pub fn after(name: &str) -> PeopleSlice {
-        PeopleSlice { after: name.into(), until: None }
+impl UserRange {
+    /// All users whose login names sort after this one.
+    pub fn after(name: &str) -> UserRange {
+        UserRange { after: name.into(), until: None }
     }
 
     pub(super) fn ends_before(&self, name: &str) -> bool {
@@ -37,76 +36,75 @@ impl PeopleSlice {
 
 impl View {
     /// The login names of users in a part of the list whose login name, alias, e-mail address, or a word of whose name begins with the typed text.
-    pub fn users_called<'a>(&'a self, typed: &str, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
-        let wanted = form(typed);
+    pub fn users_matching<'a>(&'a self, typed: &str, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
+        let wanted = normalize_name(typed);
         let aliases = self.user_aliases(part).take_while(|_| !wanted.is_empty());
         let renamed: BTreeSet<&str> =
-            aliases.filter(|(_, alias)| begins(alias, &wanted)).map(|(user, _)| user).collect();
-        let called = self
+            aliases.filter(|(_, alias)| has_word_prefix(alias, &wanted)).map(|(user, _)| user).collect();
+        let matching = self
             .profiles(part)
-            .filter(move |(user, cell)| renamed.contains(&***user) || is_called(user, cell, &wanted));
-        called.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
+            .filter(move |(user, cell)| renamed.contains(&***user) || matches_name(user, cell, &wanted));
+        matching.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
     }
 
     /// The display names in which a word begins with this normalized text.
     pub(super) fn display_names_with<'a>(
         &'a self,
         text: &'a str,
-        part: &PeopleSlice,
+        part: &UserRange,
     ) -> impl Iterator<Item = &'a str> + use<'a> {
         let profiles = self.profiles(part).flat_map(|(_, cell)| cell.siblings());
-        profiles.filter_map(|sibling| told(sibling.value.raw())[0]).filter(move |name| begins(name, text))
+        profiles
+            .filter_map(|sibling| name_and_email(sibling.value.raw())[0])
+            .filter(move |name| has_word_prefix(name, text))
     }
 
     /// The cells of all profiles in a part of the list. Some may belong to login names without a user.
     pub(super) fn profiles<'a>(
         &'a self,
-        part: &PeopleSlice,
+        part: &UserRange,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Cell<Value>)> + use<'a> {
         let part = part.clone();
         let cells = self.cells.range(CellId::new(Profile::COLLECTION, part.after.clone())..);
-        let is_over = move |cell: &CellId, part: &PeopleSlice| {
+        let is_past_end = move |cell: &CellId, part: &UserRange| {
             cell.collection != Profile::COLLECTION || part.ends_before(&cell.id)
         };
         let first = part.after.clone();
         cells
-            .take_while(move |(cell, _)| !is_over(cell, &part))
+            .take_while(move |(cell, _)| !is_past_end(cell, &part))
             .filter(move |(user, cell)| user.id > first && cell.is_live())
             .map(|(user, cell)| (&user.id, cell))
     }
 
-    /// Whether a user is among [`View::users_called`].
-    pub fn answers_to(&self, user: &str, typed: &str) -> bool {
-        let wanted = form(typed);
-        self.cell(Profile::COLLECTION, user).is_some_and(|cell| is_called(user, cell, &wanted))
-            || self.aliases_of(Namespace::Users, user).iter().any(|alias| begins(&alias.name, &wanted))
+    /// Whether a user is among [`View::users_matching`].
+    pub fn user_matches(&self, user: &str, typed: &str) -> bool {
+        let wanted = normalize_name(typed);
+        self.cell(Profile::COLLECTION, user).is_some_and(|cell| matches_name(user, cell, &wanted))
+            || self.aliases_of(Namespace::Users, user).iter().any(|alias| has_word_prefix(&alias.name, &wanted))
     }
 
     /// Login names of the users of a group in a part of the list, in order.
-    pub fn members_of<'a>(&'a self, group: &str, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn members_of<'a>(&'a self, group: &str, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
         let group = group.to_owned();
         let members = self.memberships(part).filter(move |(_, of)| *of == group);
         members.filter(|(user, group)| self.is_member(user, group)).map(|(user, _)| user)
     }
 
     /// All memberships in a part of the list, as pairs of login name and group. Some may belong to login names without a user.
-    pub(super) fn memberships<'a>(
-        &'a self,
-        part: &PeopleSlice,
-    ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+    pub(super) fn memberships<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let (part, last) = (part.clone(), part.after.clone());
         let all = self.ids(Membership::COLLECTION, &Membership::prefix(&last)).filter_map(|id| Membership::parse(id));
         all.take_while(move |(user, _)| !part.ends_before(user)).filter(move |(user, _)| **user != *last)
     }
 
-    /// The number of people in each group. It includes memberships of people who had a login name before its present owner: to exclude
-    /// them, each membership would have to be read.
+    /// The number of members of each group. It includes memberships of a login name's former users, because excluding
+    /// them would require decoding every membership.
     pub fn group_sizes(&self) -> BTreeMap<Arc<str>, usize> {
-        self.sizes_in(&PeopleSlice::after(""))
+        self.sizes_in(&UserRange::after(""))
     }
 
-    /// The number of people in each group, within a part of the list of users.
-    pub(super) fn sizes_in(&self, part: &PeopleSlice) -> BTreeMap<Arc<str>, usize> {
+    /// The number of members of each group within a range of users.
+    pub(super) fn sizes_in(&self, part: &UserRange) -> BTreeMap<Arc<str>, usize> {
         let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
         for (_, group) in self.memberships(part) {
             *sizes.entry(group).or_default() += 1;
@@ -115,7 +113,7 @@ impl View {
     }
 
     /// Login names of the users in a part of the list who are disabled, in order.
-    pub fn disabled_users<'a>(&'a self, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn disabled_users<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
         let part = part.clone();
         let denied = self.ids(status::USERS, &part.after).map(|user| &**user);
         let (mut denied, mut contested) = (denied.peekable(), self.possibly_contested(&part.after).peekable());
@@ -131,24 +129,24 @@ impl View {
 
 /// All names of a user. All concurrent profiles are read, because which of them counts depends on the clock.
 pub(super) fn names<'a>(user: &'a str, cell: &'a Cell<Value>) -> impl Iterator<Item = &'a str> {
-    let told = cell.siblings().flat_map(|sibling| told(sibling.value.raw()));
-    std::iter::once(user).chain(told.flatten())
+    let fields = cell.siblings().flat_map(|sibling| name_and_email(sibling.value.raw()));
+    std::iter::once(user).chain(fields.flatten())
 }
 
-fn is_called(user: &str, cell: &Cell<Value>, wanted: &str) -> bool {
-    names(user, cell).any(|name| begins(name, wanted))
+fn matches_name(user: &str, cell: &Cell<Value>, wanted: &str) -> bool {
+    names(user, cell).any(|name| has_word_prefix(name, wanted))
 }
 
 /// The name and the e-mail address in the bytes of a profile. Reading the whole profile would keep it in memory.
-fn told(profile: &[u8]) -> [Option<&str>; 2] {
-    let mut told = [None; 2];
+fn name_and_email(profile: &[u8]) -> [Option<&str>; 2] {
+    let mut fields = [None; 2];
     let mut read = || {
         let mut reader = Decoder::new(profile);
         for _ in 0..reader.map().ok()?? {
             match reader.u32().ok()? {
-                NAME => told[0] = reader.str().ok(),
+                NAME => fields[0] = reader.str().ok(),
                 EMAIL => {
-                    told[1] = reader.str().ok();
+                    fields[1] = reader.str().ok();
                     break;
                 }
                 _ => reader.skip().ok()?,
@@ -157,20 +155,20 @@ fn told(profile: &[u8]) -> [Option<&str>; 2] {
         Some(())
     };
     read();
-    told
+    fields
 }
 
 /// Returns true if the normalized form `wanted` begins at some word of a text.
-fn begins(text: &str, wanted: &str) -> bool {
+fn has_word_prefix(text: &str, wanted: &str) -> bool {
     match text.is_ascii() {
-        true => from_words(text).any(|rest| {
+        true => word_suffixes(text).any(|rest| {
             rest.as_bytes().get(..wanted.len()).is_some_and(|first| first.eq_ignore_ascii_case(wanted.as_bytes()))
         }),
-        false => from_words(&form(text)).any(|rest| rest.starts_with(wanted)),
+        false => word_suffixes(&normalize_name(text)).any(|rest| rest.starts_with(wanted)),
     }
 }
 
 /// The suffixes of a text that begin at each of its words.
-pub(super) fn from_words(text: &str) -> impl Iterator<Item = &str> {
-    std::iter::once(text).chain(text.match_indices(' ').map(|(at, blank)| &text[at + blank.len()..]))
+pub(super) fn word_suffixes(text: &str) -> impl Iterator<Item = &str> {
+    std::iter::once(text).chain(text.match_indices(' ').map(|(at, space)| &text[at + space.len()..]))
 }

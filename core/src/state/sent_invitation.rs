@@ -4,7 +4,7 @@ use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
 use super::text::check_text;
-use super::{Collection, Member, Sub};
+use super::{Collection, CollectionValue, Sub};
 use crate::fault::Invalid;
 
 /// The latest invitation of the user whose original name is the ID.
@@ -63,7 +63,7 @@ impl SentInvitation {
     pub(crate) const MAX_PROBLEM_BYTES: usize = 400;
 }
 
-impl Member for SentInvitation {
+impl CollectionValue for SentInvitation {
     const COLLECTION: Collection = Collection(74);
     const NAME: &'static str = "sent_invitations";
 

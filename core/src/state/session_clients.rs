@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{CredentialKind, Requirements, Revocable, Sub, Subject, Validity, View};
+use super::{CredentialKind, CutoffSubject, Requirements, Revocable, Sub, Validity, View};
 use crate::codec;
 
-/// The most clients of one session that get a logout token. At any further client a person is signed out when that
-/// client's tokens expire.
+/// The maximum number of a session's clients that receive a logout token. At any further client, the user is signed
+/// out when its tokens expire.
 pub const MAX_SESSION_CLIENTS: usize = 64;
 
-/// The clients that somebody used in a session.
+/// The clients that a user signed in to during a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct SessionClients {
     /// The login name.
@@ -39,12 +39,12 @@ impl SessionClients {
 
     /// The clients in a value.
     pub fn read(value: &EntryValue) -> Option<SessionClients> {
-        codec::value_of(value.bytes()).ok()
+        codec::from_cbor(value.bytes()).ok()
     }
 
     /// The value of the entry.
     pub fn write(&self) -> EntryValue {
-        EntryValue::new(&codec::bytes_of(self))
+        EntryValue::new(&codec::to_cbor(self))
     }
 }
 
@@ -54,8 +54,8 @@ pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
     let (Some(mut joined), Some(more)) = (SessionClients::read(one), SessionClients::read(other)) else {
         return if one.bytes() >= other.bytes() { one } else { other }.clone();
     };
-    for (app, is_told) in more.apps {
-        *joined.apps.entry(app).or_default() |= is_told;
+    for (app, is_notified) in more.apps {
+        *joined.apps.entry(app).or_default() |= is_notified;
     }
     while joined.apps.len() > MAX_SESSION_CLIENTS {
         joined.apps.pop_last();
@@ -73,7 +73,7 @@ impl Revocable for ([u8; 16], &SessionClients) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (sid, SessionClients { user, sub, known, .. }) = *self;
         require.not_revoked(EntryId::session(sid))?;
-        require.cutoffs_in(&Subject::of_user(user), known)?;
+        require.cutoffs_in(&CutoffSubject::of_user(user), known)?;
         require.user(user, Sub(*sub))
     }
 }
@@ -85,16 +85,16 @@ impl View {
     }
 
     /// Sessions that have ended, and for which some app has not received its logout token yet.
-    pub fn untold(&self) -> Vec<[u8; 16]> {
+    pub fn pending_logouts(&self) -> Vec<[u8; 16]> {
         let all = SessionClients::entry([0; 16])..=SessionClients::entry([0xff; 16]);
         let sids = self.entries.range(all).map(|(entry, _)| entry.id);
-        sids.filter(|sid| self.session_clients(*sid).is_some_and(|clients| self.is_to_be_told(*sid, &clients)))
+        sids.filter(|sid| self.session_clients(*sid).is_some_and(|clients| self.has_pending_logout(*sid, &clients)))
             .collect()
     }
 
     /// Whether a session has ended, and some app has not received its logout token yet.
-    pub fn is_to_be_told(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
-        let is_over = || self.recorded_validity(&(sid, clients), self.read.wall).is_err();
-        clients.apps.values().any(|is_told| !is_told) && is_over()
+    pub fn has_pending_logout(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
+        let has_ended = || self.recorded_validity(&(sid, clients), self.read.wall).is_err();
+        clients.apps.values().any(|is_notified| !is_notified) && has_ended()
     }
 }

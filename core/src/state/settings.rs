@@ -7,7 +7,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{Capability, Collection, GeneralSection, Member};
+use super::{Capability, Collection, CollectionValue, GeneralSection};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
@@ -245,7 +245,7 @@ impl SectionSettings {
     /// configuration only names its file.
     pub fn fingerprint(&self) -> u32 {
         let values: BTreeMap<&String, &SettingValue> = self.values.iter().filter(|(key, _)| *key != "ca").collect();
-        let hash = blake3::hash(&crate::codec::bytes_of(&values));
+        let hash = blake3::hash(&crate::codec::to_cbor(&values));
         u32::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
     }
 }
@@ -260,7 +260,7 @@ impl fmt::Debug for SectionSettings {
     }
 }
 
-impl Member for StoredSection {
+impl CollectionValue for StoredSection {
     const COLLECTION: Collection = Collection(30);
     const NAME: &'static str = "settings";
     const IS_SECRET: bool = true;
@@ -277,7 +277,7 @@ impl SiteLogo {
     pub const DARK_ID: &str = "pages.dark";
 }
 
-impl Member for SiteLogo {
+impl CollectionValue for SiteLogo {
     const COLLECTION: Collection = Collection(31);
     const NAME: &'static str = "site_logos";
 

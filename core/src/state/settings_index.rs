@@ -6,7 +6,8 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::{
-    Capability, CellId, Member, MergedSection, SectionName, SiteLogo, StoredSection, UpstreamIdentity, Value, View,
+    Capability, CellId, CollectionValue, MergedSection, SectionName, SiteLogo, StoredSection, UpstreamIdentity,
+    Value, View,
 };
 use crate::config::Upstream;
 use crate::crdt::{Cell, Dot, DottedStore, VersionVector};

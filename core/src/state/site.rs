@@ -9,7 +9,7 @@ use core::net::{Ipv4Addr, Ipv6Addr};
 use minicbor::{Decode, Encode};
 use unicode_normalization::UnicodeNormalization;
 
-use super::{AppProtocol, Client, Collection, Member, View};
+use super::{AppProtocol, Client, Collection, CollectionValue, View};
 use crate::config::MAX_APP_ORIGINS;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -44,7 +44,7 @@ pub enum SiteFault {
     Contested,
 }
 
-impl Member for AppOrigin {
+impl CollectionValue for AppOrigin {
     const COLLECTION: Collection = Collection(51);
     const NAME: &'static str = "app_origins";
 
@@ -165,7 +165,7 @@ pub fn normalized_origin(typed: &str) -> Result<String, Invalid> {
         || refuse(format!("{shown:?} is not an origin such as https://wiki.example.org or https://*.home.example"));
     let typed = Some(typed.trim()).filter(|typed| typed.len() <= MAX_TYPED_BYTES).ok_or_else(malformed)?;
     let url = if typed.contains("://") { typed.to_owned() } else { format!("https://{typed}") };
-    let url = Components::of(&url).filter(|url| url.default_port().is_some() && url.user.is_empty());
+    let url = Components::parse(&url).filter(|url| url.default_port().is_some() && url.user.is_empty());
     let (url, host) = url.and_then(|url| Some((url, url.host?))).ok_or_else(malformed)?;
     if !matches!(url.path, "" | "/") || !url.suffix.is_empty() {
         return Err(refuse(format!(

@@ -1,9 +1,9 @@
-//! The salt of pairwise subject identifiers (OpenID Connect Core, section 8.1). The cluster has one, which never changes. The earliest
-//! value counts, so that people keep their identifiers.
+//! The salt for pairwise subject identifiers (OpenID Connect Core, section 8.1). A cluster has one, which never
+//! changes. The earliest concurrent value wins, so that users keep their identifiers.
 
 use minicbor::{Decode, Encode};
 
-use super::{Collection, ConflictRule, Member};
+use super::{Collection, CollectionValue, ConflictRule};
 use crate::fault::Invalid;
 
 /// The salt, under the id [`SubjectSalt::ID`].
@@ -21,7 +21,7 @@ impl SubjectSalt {
     pub const ID: &'static str = "salt";
 }
 
-impl Member for SubjectSalt {
+impl CollectionValue for SubjectSalt {
     const COLLECTION: Collection = Collection(23);
     const NAME: &'static str = "subject_salt";
     const IS_SECRET: bool = true;

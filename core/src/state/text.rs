@@ -1,13 +1,13 @@
-//! Checks of texts in requests. Each text is accepted, or refused with an explanation of what would be valid.
+//! Validates strings and URIs in requests. Each error describes what would be valid.
 
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 pub use crate::uri::is_on_this_machine;
-use crate::uri::{host_and_port, parts};
+use crate::uri::{host_and_port, split_scheme};
 
-/// The most bytes of a login name and of a group's name.
+/// The maximum length of a login name or group name.
 pub const MAX_NAME_BYTES: usize = 120;
-/// Bytes of a URI.
+/// The maximum length of a URI.
 pub const MAX_URI_BYTES: usize = 1024;
 
 /// Checks a text of at most `max` bytes on one line.
@@ -33,7 +33,8 @@ pub(crate) fn check_texts<'a>(
     texts.into_iter().try_for_each(|text| check_text(field, text, max_bytes))
 }
 
-/// Checks the name of a user or a group: no space at its ends, so that two names that look alike are one.
+/// Checks a user or group name. Leading and trailing spaces are rejected, because they would make different names
+/// look alike.
 pub fn check_name(field: &'static str, name: &str) -> Result<(), Invalid> {
     check_text(field, name, MAX_NAME_BYTES)?;
     match name.is_empty() || name.trim() != name {
@@ -51,12 +52,13 @@ pub(crate) fn check_token(field: &'static str, name: &str) -> Result<(), Invalid
     if !name.is_empty() && name.len() <= MAX_ID_BYTES && name.bytes().all(is_allowed) {
         return Ok(());
     }
-    let right = format!("must be 1 to {MAX_ID_BYTES} printable ASCII characters other than space, \" and \\");
-    Err(Invalid::new(field, right))
+    let problem = format!("must be 1 to {MAX_ID_BYTES} printable ASCII characters other than space, \" and \\");
+    Err(Invalid::new(field, problem))
 }
 
-/// Schemes that browsers and systems run or open by themselves, so that no app is behind them.
-const OF_NO_APP: [&str; 8] = ["about", "blob", "data", "file", "filesystem", "javascript", "vbscript", "view-source"];
+/// Schemes that the browser handles itself, so that they never lead to an app.
+const FORBIDDEN_SCHEMES: [&str; 8] =
+    ["about", "blob", "data", "file", "filesystem", "javascript", "vbscript", "view-source"];
 /// Schemes of network protocols, browsers and operating systems. A self-registered client could use them to make a
 /// browser contact another service or start a system program.
 #[rustfmt::skip]
@@ -75,7 +77,7 @@ const EXAMPLE: &str = "https://app.example/callback";
 
 /// Checks a redirect URI: a web address, or a private-use scheme of an app. RFC 8252, section 7.1, asks for a dot in such a
 /// scheme, but many apps have none. Only an administrator may register a system scheme. A fragment is never allowed (RFC 6749, section 3.1.2).
-pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, is_vouched_for: bool) -> Result<(), Invalid> {
+pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, by_admin: bool) -> Result<(), Invalid> {
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{uri:?}: {problem}")));
     check_characters(field, uri)?;
     if uri.contains('#') {
@@ -86,16 +88,16 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, is_vouched_for:
             "wildcards are not supported: list each redirect URI exactly as the app sends it, separated by commas",
         );
     }
-    let Some((scheme, rest)) = parts(uri) else {
+    let Some((scheme, rest)) = split_scheme(uri) else {
         return refuse(&format!("must be an absolute URI, such as {EXAMPLE}"));
     };
     if matches!(scheme.as_str(), "https" | "http") {
         return check_host(rest).or_else(&refuse);
     }
-    if OF_NO_APP.contains(&scheme.as_str()) {
+    if FORBIDDEN_SCHEMES.contains(&scheme.as_str()) {
         return refuse(&format!("the scheme {scheme} is not allowed: use https, http or the app's custom scheme"));
     }
-    if !is_vouched_for && is_system_scheme(&scheme) {
+    if !by_admin && is_system_scheme(&scheme) {
         return refuse(
             "this scheme is reserved for browsers and operating systems: use https, http or the app's own scheme, \
              such as com.example.app",
@@ -117,11 +119,12 @@ fn is_system_scheme(scheme: &str) -> bool {
     scheme.len() == 1 || is_listed && !scheme.contains('.')
 }
 
-/// Checks an address that pages link to, or that nodes call. It must use https, so that nobody on the way can change the content.
-pub(crate) fn check_address(field: &'static str, address: &str) -> Result<(), Invalid> {
+/// Checks a URL that pages link to or nodes fetch. It must use HTTPS, except on loopback, so that its content cannot
+/// be altered in transit.
+pub(crate) fn check_https_url(field: &'static str, address: &str) -> Result<(), Invalid> {
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{address:?}: {problem}")));
     check_characters(field, address)?;
-    match parts(address) {
+    match split_scheme(address) {
         Some((scheme, rest)) if scheme == "https" || scheme == "http" && is_on_this_machine(address) => {
             check_host(rest).or_else(&refuse)
         }
@@ -133,26 +136,26 @@ pub(crate) fn check_address(field: &'static str, address: &str) -> Result<(), In
 
 /// Checks a back-channel logout URI that an administrator sets. It may use plain HTTP, as apps in a private network do.
 pub(crate) fn check_logout_uri(field: &'static str, uri: &str) -> Result<(), Invalid> {
-    match parts(uri) {
+    match split_scheme(uri) {
         Some((scheme, rest)) if scheme == "http" => {
             check_characters(field, uri)?;
             check_host(rest).map_err(|problem| Invalid::new(field, format!("{uri:?}: {problem}")))
         }
-        _ => check_address(field, uri),
+        _ => check_https_url(field, uri),
     }
 }
 
 fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
-    let is_of_uri = |byte: u8| byte.is_ascii_graphic() && !br#""<>\^`{|}"#.contains(&byte);
+    let is_allowed = |byte: u8| byte.is_ascii_graphic() && !br#""<>\^`{|}"#.contains(&byte);
     if uri.len() > MAX_URI_BYTES {
         return Err(Invalid::new(field, format!("each URI must be at most {MAX_URI_BYTES} bytes long")));
     }
-    match uri.bytes().all(is_of_uri) {
+    match uri.bytes().all(is_allowed) {
         true => Ok(()),
         false => {
-            let right = "the URI contains a character that is not allowed: percent-encode spaces, special \
+            let problem = "the URI contains a character that is not allowed: percent-encode spaces, special \
                  characters and non-ASCII characters";
-            Err(Invalid::new(field, format!("{uri:?}: {right}")))
+            Err(Invalid::new(field, format!("{uri:?}: {problem}")))
         }
     }
 }

@@ -6,18 +6,18 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use super::text::{MAX_URI_BYTES, check_name, check_text};
-use super::{CellId, Collection, ConflictRule, Member, Sub, Value, View};
+use super::{CellId, Collection, CollectionValue, ConflictRule, Sub, Value, View};
 use crate::crdt::{Sibling, earliest, latest};
 use crate::fault::Invalid;
 use crate::time::Wall;
 
 /// Separates login name and account in the id of the cell that lists the account. No login name can contain this
 /// character.
-const BETWEEN: char = '\u{1f}';
-/// The most bytes of the name of an upstream account. Longer ones are cut.
+const SEPARATOR: char = '\u{1f}';
+/// The maximum length of an upstream account's name. Longer names are truncated.
 const MAX_ACCOUNT_NAME_BYTES: usize = 256;
 
-/// The user to whom an account at another provider belongs. It counts as long as the login name still belongs to the same person.
+/// Links an upstream account to a user. The link is valid while the login name belongs to the same user.
 ///
 /// It is stored in two cells. The one under the account id finds the owner, and alone decides. The one under the login name is for lists. A
 /// third cell holds the groups that the account gave its owner, so that exactly these can be taken away again. A fourth exists
@@ -43,7 +43,8 @@ pub struct UpstreamIdentity {
     #[n(4)]
     #[cbor(default)]
     pub added: Wall,
-    /// Whether the owner removed the account. The cell stays, so that somebody who signs in with this account later becomes a new user.
+    /// Whether the owner unlinked the account. The cell remains, so that a later sign-in with this account creates a
+    /// new user.
     #[n(5)]
     #[cbor(default)]
     pub is_removed: bool,
@@ -61,7 +62,7 @@ pub struct UpstreamIdentity {
 
 impl UpstreamIdentity {
     /// A value that names only the user and the provider.
-    pub(crate) fn of(user: &str, sub: Sub, issuer: &str) -> UpstreamIdentity {
+    pub(crate) fn new(user: &str, sub: Sub, issuer: &str) -> UpstreamIdentity {
         UpstreamIdentity {
             user: user.to_owned(),
             sub,
@@ -89,31 +90,31 @@ impl UpstreamIdentity {
 
     /// The cell that lists an account under a login name.
     pub fn listing(user: &str, account: &str) -> CellId {
-        CellId::of::<UpstreamIdentity>(format!("{user}{BETWEEN}{account}"))
+        CellId::of::<UpstreamIdentity>(format!("{user}{SEPARATOR}{account}"))
     }
 
     /// The id of the cell that says which groups an account gave its owner.
     pub fn groups_id(account: &str) -> String {
-        format!("{BETWEEN}groups{BETWEEN}{account}")
+        format!("{SEPARATOR}groups{SEPARATOR}{account}")
     }
 
     /// The ID of the cell that records an account as the source of its owner's profile.
     pub fn source_id(account: &str) -> String {
-        format!("{BETWEEN}source{BETWEEN}{account}")
+        format!("{SEPARATOR}source{SEPARATOR}{account}")
     }
 
     /// The ID of the cell whose `added` is the time of a recent sign-in with an account.
     pub(crate) fn sign_in_id(account: &str) -> String {
-        format!("{BETWEEN}sign-in{BETWEEN}{account}")
+        format!("{SEPARATOR}sign-in{SEPARATOR}{account}")
     }
 
     /// The id of the cell that records that a recheck revoked the access of a directory account's owner.
     pub fn revocation_id(account: &str) -> String {
-        format!("{BETWEEN}revoked{BETWEEN}{account}")
+        format!("{SEPARATOR}revoked{SEPARATOR}{account}")
     }
 }
 
-impl Member for UpstreamIdentity {
+impl CollectionValue for UpstreamIdentity {
     const COLLECTION: Collection = Collection(24);
     const NAME: &'static str = "upstream_identities";
     const CHOICE: ConflictRule = ConflictRule::Earliest;
@@ -127,15 +128,15 @@ impl Member for UpstreamIdentity {
 }
 
 impl View {
-    /// The user to whom an account at an external provider belongs. Returns `None` if they removed it, or if the login name was deleted or
-    /// given to somebody else since.
+    /// Returns the owner of an upstream account, or `None` if they unlinked it, or their login name has been deleted
+    /// or reassigned.
     pub fn upstream_identity(&self, account: &str) -> Option<&UpstreamIdentity> {
         let last = self.last_upstream_identity(account)?;
-        (!last.is_removed && self.is_person(last)).then_some(last)
+        (!last.is_removed && self.is_same_user(last)).then_some(last)
     }
 
-    /// The present or last owner of an account at an external provider. If several people were linked to it on two sides of a partition,
-    /// those who removed it anywhere do not count, and the earliest of the others is the owner.
+    /// Returns the current or last owner of an upstream account. If several users linked it concurrently, the owner
+    /// is the earliest who has not unlinked it on any node.
     pub fn last_upstream_identity(&self, account: &str) -> Option<&UpstreamIdentity> {
         if !self.knows(UpstreamIdentity::COLLECTION) {
             return None;
@@ -178,14 +179,15 @@ impl View {
         read.filter(|one| one.user == user && one.sub == sub).collect()
     }
 
-    /// Returns true if the login name still belongs to the person who linked the account.
-    fn is_person(&self, identity: &UpstreamIdentity) -> bool {
+    /// Returns true if the login name still belongs to the user who linked the account.
+    fn is_same_user(&self, identity: &UpstreamIdentity) -> bool {
         self.user(&identity.user).is_some_and(|user| user.sub == identity.sub)
     }
 
-    /// Returns true if the present or last owner of an account is disabled. So nobody gets around that by removing the account.
+    /// Returns true if an account's current or last owner is disabled, so that unlinking the account does not bypass
+    /// the restriction.
     pub fn is_upstream_disabled(&self, account: &str) -> bool {
-        let last = self.last_upstream_identity(account).filter(|last| self.is_person(last));
+        let last = self.last_upstream_identity(account).filter(|last| self.is_same_user(last));
         last.is_some_and(|last| self.user(&last.user).is_some_and(|user| user.is_disabled))
     }
 
@@ -199,9 +201,9 @@ impl View {
         own
     }
 
-    /// The ids of the accounts that are listed under a login name, including those of people who had the name before.
+    /// The IDs of the accounts listed under a login name, including those of its former users.
     pub fn listed_accounts(&self, user: &str) -> Vec<String> {
-        let prefix = format!("{user}{BETWEEN}");
+        let prefix = format!("{user}{SEPARATOR}");
         let ids = self.ids(UpstreamIdentity::COLLECTION, &prefix);
         ids.map_while(|id| id.strip_prefix(&prefix)).map(str::to_owned).collect()
     }

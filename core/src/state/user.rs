@@ -1,6 +1,6 @@
-//! Users. What belongs to one person lies in several cells, so that an edit of a profile never undoes a disabling or a new password:
-//! profile, subject identifier, credential, status, memberships. All of them are found by the original login name, which a rename
-//! does not change.
+//! The stored form of users. A user's profile, subject identifier, credential, status and memberships are separate
+//! cells, so that a profile edit never re-enables the user or undoes a password change. All are keyed by the original
+//! login name, which a rename does not change.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::claims::{self, ClaimTypes, Claims};
 use super::text::{MAX_URI_BYTES, check_text};
-use super::{Collection, Member, attributes};
+use super::{Collection, CollectionValue, attributes};
 use crate::crdt::hex_of;
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -127,10 +127,10 @@ pub struct Address {
     pub country: Option<String>,
 }
 
-/// The subject identifier of a person, a UUID. The earliest value counts, so that a login name that was added twice at the same time is one
-/// person. An identifier that an administrator created wins over one that was created at the same time for somebody from an external
-/// provider, because groups and passwords for this name were meant for the former. If a login name is deleted and given again, it gets a
-/// new identifier.
+/// A user's subject identifier, a UUID. The earliest concurrent value wins, so a login name that was created twice
+/// yields one user. An identifier that an administrator created wins over a concurrent one for an upstream account,
+/// because the name's groups and passwords were meant for the former. A deleted and reassigned login name gets a new
+/// identifier.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(transparent)]
 pub struct Sub(
@@ -140,19 +140,19 @@ pub struct Sub(
     pub [u8; 16],
 );
 
-/// How a user proves who they are.
+/// A user's password credential.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Credential {
-    /// The password's hash, Argon2id in PHC string form; or [`Credential::IN_DIRECTORY`] and the person's identifier in
-    /// the directory; or a reference to an [`ImportedPassword`](super::ImportedPassword).
+    /// The Argon2id hash in PHC string form, or [`Credential::IN_DIRECTORY`] followed by the user's identifier in the
+    /// directory, or a reference to an [`ImportedPassword`](super::ImportedPassword).
     #[n(0)]
     pub password: String,
     /// When it was set.
     #[n(1)]
     #[cbor(default)]
     pub changed: Wall,
-    /// Whose it is.
+    /// The owner's subject identifier.
     #[n(2)]
     pub sub: Option<Sub>,
     /// Whether the password was set for an existing user, by a link or in any other way. If another password was set concurrently, neither
@@ -162,11 +162,11 @@ pub struct Credential {
 }
 
 impl Credential {
-    /// Stands in the place of a hash for people who have their password in the directory. It is the hash of no password, so a node
-    /// without a directory lets nobody in by it.
+    /// Replaces the hash for users whose password is in the directory. No password matches it, so a node without a
+    /// directory rejects their sign-ins.
     const IN_DIRECTORY: &str = "directory ";
 
-    /// The credential of a person whose password is in the directory. `subject` is their permanent identifier there.
+    /// The credential of a user whose password is in the directory. `subject` is their permanent identifier there.
     pub fn in_directory(subject: &str, sub: Sub, since: Wall) -> Credential {
         Credential::new(format!("{}{subject}", Credential::IN_DIRECTORY), since, sub)
     }
@@ -181,12 +181,12 @@ impl Credential {
         Credential { password, changed, sub: Some(sub), by_link: None }
     }
 
-    /// Whether the password lies in the directory, and not here.
+    /// Whether the password is stored in the directory rather than here.
     pub fn is_in_directory(&self) -> bool {
         self.directory_subject().is_some()
     }
 
-    /// The person's identifier in the directory, if their password is there.
+    /// The user's identifier in the directory, if their password is stored there.
     pub fn directory_subject(&self) -> Option<&str> {
         self.password.strip_prefix(Credential::IN_DIRECTORY)
     }
@@ -196,14 +196,14 @@ impl Credential {
 /// them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
-pub struct Origin {
+pub struct UsersFileMarker {
     /// For the first users of a cluster, the version of the default policies with which it was created. Older builds
     /// omit it.
     #[n(0)]
     pub policy_defaults: Option<u32>,
 }
 
-impl Member for Profile {
+impl CollectionValue for Profile {
     const COLLECTION: Collection = Collection(8);
     const NAME: &'static str = "users";
 
@@ -252,13 +252,13 @@ impl Address {
     }
 }
 
-impl Member for Sub {
+impl CollectionValue for Sub {
     const COLLECTION: Collection = Collection(9);
     const NAME: &'static str = "user_subjects";
     const CHOICE: super::ConflictRule = super::ConflictRule::Earliest;
 
     fn yields(&self) -> bool {
-        self.is_from_outside()
+        self.is_external()
     }
 
     fn check(&self) -> Result<(), Invalid> {
@@ -266,7 +266,7 @@ impl Member for Sub {
     }
 }
 
-impl Member for Credential {
+impl CollectionValue for Credential {
     const COLLECTION: Collection = Collection(10);
     const NAME: &'static str = "user_credentials";
 
@@ -279,7 +279,7 @@ impl Member for Credential {
     }
 }
 
-impl Member for Origin {
+impl CollectionValue for UsersFileMarker {
     const COLLECTION: Collection = Collection(14);
     const NAME: &'static str = "user_origins";
 
@@ -300,18 +300,18 @@ impl Sub {
     /// 5.8).
     pub fn of_file(cluster: &str, user: &str) -> Sub {
         let mut sub = Sub::derived("symbolon 2026 subject of a user of the users file", &[cluster, user]);
-        sub.0[7] &= !Sub::FROM_OUTSIDE;
+        sub.0[7] &= !Sub::EXTERNAL_BIT;
         sub
     }
 
-    /// The identifier of a person from an external provider. Every node derives the same one, in case the person arrives on several nodes
-    /// at once. `before` is the last owner of the account, and how often it had changed owners. So a deleted user who returns becomes a new
-    /// person.
+    /// Derives the identifier of a user from an upstream provider. It is deterministic, because the first sign-in may
+    /// happen on several nodes at once. `before` is the account's last owner and its number of ownership changes, so
+    /// a deleted user who returns gets a new identifier.
     pub fn of_upstream(cluster: &str, identity: &str, before: Option<(Sub, u32)>) -> Sub {
         let before = before.map_or_else(String::new, |(sub, changes)| format!("{sub} {changes}"));
         let context = "symbolon 2026 subject of somebody from another provider";
         let mut sub = Sub::derived(context, &[cluster, identity, &before]);
-        sub.0[7] |= Sub::FROM_OUTSIDE;
+        sub.0[7] |= Sub::EXTERNAL_BIT;
         sub
     }
 
@@ -319,7 +319,7 @@ impl Sub {
     pub(crate) fn of_import(cluster: &str, user: &str, seed: &str, generation: u32) -> Sub {
         let parts = [cluster, user, seed, &generation.to_string()];
         let mut sub = Sub::derived("symbolon 2026 subject of an imported user", &parts);
-        sub.0[7] &= !Sub::FROM_OUTSIDE;
+        sub.0[7] &= !Sub::EXTERNAL_BIT;
         sub
     }
 
@@ -333,10 +333,10 @@ impl Sub {
     }
 
     /// A bit of the eighth byte. It distinguishes identifiers for external accounts from those for the users file.
-    const FROM_OUTSIDE: u8 = 0x80;
+    const EXTERNAL_BIT: u8 = 0x80;
 
-    pub(crate) fn is_from_outside(self) -> bool {
-        self.0[6] >> 4 == 8 && self.0[7] & Sub::FROM_OUTSIDE != 0
+    pub(crate) fn is_external(self) -> bool {
+        self.0[6] >> 4 == 8 && self.0[7] & Sub::EXTERNAL_BIT != 0
     }
 
     pub(crate) fn derived(context: &str, parts: &[&str]) -> Sub {

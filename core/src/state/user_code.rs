@@ -7,24 +7,24 @@ use std::fmt;
 use super::View;
 use super::entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
 
-/// Letters that spell no words and are hard to take for each other (RFC 8628, section 6.1).
+/// Consonants, which spell no words and are hard to confuse (RFC 8628, section 6.1).
 const LETTERS: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
 const LENGTH: usize = 8;
 /// Length of the field in front of the request, which holds its length.
 const HEAD_BYTES: usize = 2;
 
-/// A code that somebody types.
+/// The code that a user types to approve a device.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct UserCode([u8; LENGTH]);
 
 /// The request of a device, and its answer. Both are opaque bytes here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeviceRequest<'a> {
-    /// Nobody has answered it yet.
+    /// The request has not been answered yet.
     Pending(&'a [u8]),
-    /// A person approved the request. Holds the request, and who approved it.
+    /// A user approved the request. Contains the request and the approval.
     Allowed(&'a [u8], &'a [u8]),
-    /// Somebody refused the request, or two answers disagree, or two devices had one code.
+    /// The user denied the request, two answers conflict, or two devices received the same code.
     Denied,
 }
 
@@ -43,9 +43,9 @@ impl UserCode {
     pub fn parse(typed: &str) -> Option<UserCode> {
         let mut letters = typed.chars().filter(|typed| typed.is_alphanumeric());
         let mut code = [0; LENGTH];
-        for place in &mut code {
+        for slot in &mut code {
             let letter = u8::try_from(letters.next()?.to_ascii_uppercase()).ok()?;
-            *place = Some(letter).filter(|letter| LETTERS.contains(letter))?;
+            *slot = Some(letter).filter(|letter| LETTERS.contains(letter))?;
         }
         letters.next().is_none().then_some(UserCode(code))
     }
@@ -57,7 +57,7 @@ impl UserCode {
     }
 }
 
-/// As devices show it.
+/// Formats the code for display, as in `BCDF-GHJK`.
 impl fmt::Display for UserCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (first, second) = self.0.split_at(LENGTH / 2);
@@ -102,8 +102,8 @@ pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
     use DeviceRequest::{Allowed, Denied, Pending};
     match (DeviceRequest::read(one), DeviceRequest::read(other)) {
         _ if one == other => one.clone(),
-        (Pending(asked), Allowed(of, _)) if asked == of => other.clone(),
-        (Allowed(of, _), Pending(asked)) if asked == of => one.clone(),
+        (Pending(pending), Allowed(approved, _)) if pending == approved => other.clone(),
+        (Allowed(approved, _), Pending(pending)) if pending == approved => one.clone(),
         (Pending(_) | Allowed(..) | Denied, _) => EntryValue::default(),
     }
 }

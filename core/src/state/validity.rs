@@ -6,8 +6,8 @@
 use super::api_token::StoredToken;
 use super::cutoff::FIRST_FACTOR_AUTHOR;
 use super::{
-    Activity, Client, EntryId, GrantId, KnownCutoffs, KnownWrites, Mark, Names, Sub, Subject, TokenOwner, View,
-    status,
+    Activity, Client, CutoffSubject, CutoffVector, EntryId, GrantId, KnownCutoffs, KnownWrites, Mark, Sub,
+    TokenOwner, View, status,
 };
 use crate::config::MAX_STAY_TTL;
 use crate::crdt::Hlc;
@@ -137,8 +137,8 @@ impl View {
 
     /// Whether a cutoff revokes a stored credential that was created at this time. A much older cutoff does not count,
     /// because it may already have expired on the creating node.
-    pub(super) fn is_cut_off(&self, subjects: &[Subject<'_>], known: &str, created: Wall) -> bool {
-        self.voids(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
+    pub(super) fn is_cut_off(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> bool {
+        self.is_revoked_by_cutoff(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
             && self.has_cutoff_after(subjects, created.before(MAX_STAY_TTL))
     }
 }
@@ -179,33 +179,33 @@ impl Requirements<'_> {
 
     /// The grant was not revoked, and none of its single-use values was reused.
     pub fn grant(&self, grant: GrantId) -> Validity {
-        require(!self.view.is_over(grant), Rejection::Revoked)
+        require(!self.view.is_grant_revoked(grant), Rejection::Revoked)
     }
 
     /// The subjects have no cutoffs but those that were `known` at issuance.
-    pub fn cutoffs(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> Validity {
+    pub fn cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
         // A credential that outlives cutoffs must require its marks first.
         debug_assert!(!self.lacks_mark);
-        require(!self.view.voids(subjects, known), Rejection::Revoked)
+        require(!self.view.is_revoked_by_cutoff(subjects, known), Rejection::Revoked)
     }
 
     /// Like [`Self::cutoffs`], for their text form. Unreadable text counts as no known cutoffs.
-    pub fn cutoffs_in(&self, subjects: &[Subject<'_>], known: &str) -> Validity {
+    pub fn cutoffs_in(&self, subjects: &[CutoffSubject<'_>], known: &str) -> Validity {
         self.cutoffs(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
     }
 
-    /// Like [`Self::cutoffs`], for one subject in the encoding of [`Names`].
-    pub fn cutoff(&self, subject: Subject<'_>, known: &[u8]) -> Validity {
-        self.cutoffs(&[subject], &KnownCutoffs(vec![Names::from_bytes(known).unwrap_or_default()]))
+    /// Like [`Self::cutoffs`], for one subject in the encoding of [`CutoffVector`].
+    pub fn cutoff(&self, subject: CutoffSubject<'_>, known: &[u8]) -> Validity {
+        self.cutoffs(&[subject], &KnownCutoffs(vec![CutoffVector::from_bytes(known).unwrap_or_default()]))
     }
 
     /// Like [`Self::cutoffs_in`], but ignores cutoffs that may have expired before the credential was `created`.
-    pub fn recent_cutoffs(&self, subjects: &[Subject<'_>], known: &str, created: Wall) -> Validity {
+    pub fn recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
         require(!self.view.is_cut_off(subjects, known, created), Rejection::Revoked)
     }
 
     /// Compares timestamps, for a credential that does not record the cutoffs of these subjects.
-    pub fn no_cutoff_since(&self, subjects: &[Subject<'_>], issued: Wall) -> Validity {
+    pub fn no_cutoff_since(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> Validity {
         require(!self.view.has_cutoff_after(subjects, issued), Rejection::Revoked)
     }
 
@@ -260,24 +260,24 @@ impl Requirements<'_> {
     }
 
     /// The sessions of the credential's creator were not revoked, except by the setup of a first factor. `known` has
-    /// the encoding of [`Names`]; without it, timestamps are compared.
+    /// the encoding of [`CutoffVector`]; without it, timestamps are compared.
     pub fn creator_sessions(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
-        let known = known.map(|known| Names::from_bytes(known).unwrap_or_default());
-        let cutoffs = self.view.cutoff_names(Subject::User(user));
+        let known = known.map(|known| CutoffVector::from_bytes(known).unwrap_or_default());
+        let cutoffs = self.view.cutoff_names(CutoffSubject::User(user));
         let recorded = known.iter().flat_map(|known| known.0.iter());
         let mut counted = cutoffs.0.iter().chain(recorded).filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
         let is_known = |(author, number)| match &known {
             Some(known) => {
-                known.0.get(author) >= number && !self.view.has_awaited_mark(Subject::User(user), known, author)
+                known.0.get(author) >= number && !self.view.has_awaited_mark(CutoffSubject::User(user), known, author)
             }
             None => Hlc(number).wall() <= created,
         };
         require(counted.all(is_known), Rejection::Revoked)
     }
 
-    /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`Names`].
+    /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`CutoffVector`].
     pub fn creator_role(&self, user: &str, known: &[u8]) -> Validity {
-        let known = Names::from_bytes(known).unwrap_or_default();
+        let known = CutoffVector::from_bytes(known).unwrap_or_default();
         let groups = [self.view.admin_group(), self.view.helper_group()];
         let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
         require(writes.any(|dot| known.0.get(dot.replica) == dot.seq), Rejection::CreatorChanged)

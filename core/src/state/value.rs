@@ -5,7 +5,7 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use super::Member;
+use super::CollectionValue;
 use crate::codec;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::Fingerprint;
@@ -30,19 +30,19 @@ impl Value {
     ///
     /// # Errors
     /// If the value is beyond its bounds, or too long.
-    pub fn of<T: Member>(value: &T) -> Result<Value, Invalid> {
+    pub fn of<T: CollectionValue>(value: &T) -> Result<Value, Invalid> {
         value.check()?;
-        Value::bounded(T::NAME, codec::bytes_of(value))
+        Value::bounded(T::NAME, codec::to_cbor(value))
     }
 
     /// Encodes an edited value. Fields of the former value that this build does not know are kept.
     ///
     /// # Errors
     /// As [`Value::of`].
-    pub fn edit<T: Member>(value: &T, former: &Value) -> Result<Value, Invalid> {
+    pub fn edit<T: CollectionValue>(value: &T, former: &Value) -> Result<Value, Invalid> {
         value.check()?;
-        let known = former.read::<T>().map(codec::bytes_of).unwrap_or_default();
-        Value::bounded(T::NAME, codec::with_unknown_fields(codec::bytes_of(value), &former.raw, &known))
+        let known = former.read::<T>().map(codec::to_cbor).unwrap_or_default();
+        Value::bounded(T::NAME, codec::with_unknown_fields(codec::to_cbor(value), &former.raw, &known))
     }
 
     fn bounded(name: &'static str, raw: Vec<u8>) -> Result<Value, Invalid> {
@@ -66,20 +66,20 @@ impl Value {
     }
 
     /// The decoded value; `None` if this build cannot read it, or if it is beyond its bounds.
-    pub fn read<T: Member>(&self) -> Option<&T> {
+    pub fn read<T: CollectionValue>(&self) -> Option<&T> {
         Some(&self.decoded::<T>()?.value)
     }
 
     /// The decoded value after `restrict` has removed what a concurrent value contradicts. The result is cached, so
     /// all callers must pass the same function for one type.
-    pub(super) fn read_restricted<T: Member>(&self, restrict: fn(&T) -> T) -> Option<&T> {
+    pub(super) fn read_restricted<T: CollectionValue>(&self, restrict: fn(&T) -> T) -> Option<&T> {
         let Decoded { value, restricted } = self.decoded::<T>()?;
         Some(restricted.get_or_init(|| Box::new(restrict(value))))
     }
 
-    fn decoded<T: Member>(&self) -> Option<&Decoded<T>> {
+    fn decoded<T: CollectionValue>(&self) -> Option<&Decoded<T>> {
         let read = self.read.get_or_init(|| {
-            let value: T = codec::value_of(&self.raw).ok()?;
+            let value: T = codec::from_cbor(&self.raw).ok()?;
             value.check().is_ok().then(|| Arc::new(Decoded { value, restricted: OnceLock::new() }) as _)
         });
         read.as_ref()?.downcast_ref()

@@ -12,8 +12,8 @@ use crate::crdt::{DottedStore, ExpiringMap, Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPrivateKey, SigningKey};
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    Aliases, CellId, EntryId, EntryKind, NodeRecord, PinnedPeer, ReplayCache, Roster, SettingsIndex, TokenKey, Value,
-    WrappingKeys,
+    CellId, EntryId, EntryKind, NodeRecord, PinnedPeer, ReplayCache, Roster, SettingsIndex, TokenKey, UserNameIndex,
+    Value, WrappingKeys,
 };
 use crate::time::{Now, Wall};
 
@@ -32,7 +32,7 @@ pub struct View {
     /// The dotted cells.
     pub cells: DottedStore<CellId, Value>,
     /// An index that finds users by other names than their login names. It is derived from the cells.
-    pub aliases: Aliases,
+    pub aliases: UserNameIndex,
     /// The merged sections of the replicated settings. They are derived from the cells.
     pub settings: SettingsIndex,
     /// The merges of concurrent edits. They are derived from the cells.

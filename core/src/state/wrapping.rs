@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use minicbor::{Decode, Encode};
 
-use super::{Collection, Member};
+use super::{Collection, CollectionValue};
 use crate::crdt::write_hex;
 use crate::crypto::{Secret32, hkdf32};
 use crate::fault::Invalid;
@@ -25,7 +25,7 @@ pub struct WrappingKeyMeta {
     pub created: Wall,
 }
 
-impl Member for WrappingKeyMeta {
+impl CollectionValue for WrappingKeyMeta {
     const COLLECTION: Collection = Collection(5);
     const NAME: &'static str = "wrapping_keys";
 

@@ -6,7 +6,7 @@ const SPNEGO: &[u8] = b"\x06\x06\x2b\x06\x01\x05\x05\x02";
 
 /// A way to write the parts of a token that Kerberos does not authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wrapping {
+pub enum TokenFraming {
     /// SPNEGO with the standard identifier of Kerberos.
     Spnego,
     /// SPNEGO as Windows sends it.
@@ -17,13 +17,14 @@ pub enum Wrapping {
     OtherOptions,
 }
 
-impl Wrapping {
+impl TokenFraming {
     /// All wrappings.
-    pub const ALL: [Wrapping; 4] = [Wrapping::Spnego, Wrapping::Windows, Wrapping::Bare, Wrapping::OtherOptions];
+    pub const ALL: [TokenFraming; 4] =
+        [TokenFraming::Spnego, TokenFraming::Windows, TokenFraming::Bare, TokenFraming::OtherOptions];
 
     /// A token with this ticket and authenticator.
     pub fn token(self, ticket: &[u8], authenticator: &[u8]) -> Vec<u8> {
-        let is_other = self == Wrapping::OtherOptions;
+        let is_other = self == TokenFraming::OtherOptions;
         let version = if is_other { element(0xa1, &[b"\x02\x01\x07"]) } else { Vec::new() };
         let cipher = element(0xa2, &[&element(0x04, &[authenticator])]);
         let ap_req = element(
@@ -37,9 +38,9 @@ impl Wrapping {
         );
         let token = element(0x60, &[KERBEROS, b"\x01\x00", &element(0x6e, &[&ap_req])]);
         let mechanisms = match self {
-            Wrapping::Bare => return token,
-            Wrapping::Windows => element(0x30, &[MICROSOFT_KERBEROS, KERBEROS]),
-            Wrapping::Spnego | Wrapping::OtherOptions => element(0x30, &[KERBEROS]),
+            TokenFraming::Bare => return token,
+            TokenFraming::Windows => element(0x30, &[MICROSOFT_KERBEROS, KERBEROS]),
+            TokenFraming::Spnego | TokenFraming::OtherOptions => element(0x30, &[KERBEROS]),
         };
         let fields = element(0x30, &[&element(0xa0, &[&mechanisms]), &element(0xa2, &[&element(0x04, &[&token])])]);
         element(0x60, &[SPNEGO, &element(0xa0, &[&fields])])
@@ -52,3 +53,7 @@ fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let [high, low] = u16::try_from(contents.len()).expect("a token is shorter than 64 KiB").to_be_bytes();
     [&[tag, 0x82, high, low], &contents[..]].concat()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::TokenFraming as Wrapping;

@@ -1,5 +1,5 @@
-//! Lines of the audit trail: who did what, and what came of it. They are JSON, so that people and their tools can read them without this
-//! program. They hold no secrets.
+//! The format of audit entries, which record an actor, an action and its result. Entries are JSON, so that other
+//! tools can read them, and contain no secrets.
 
 use std::borrow::Cow;
 
@@ -8,13 +8,13 @@ use serde_json::{Map, Value};
 
 use crate::time::Wall;
 
-/// The most changed collection members that one line of the audit trail names.
+/// The maximum number of changed objects that one audit entry names.
 pub const MAX_ENTRIES: usize = 32;
 
 /// The largest replicated entry, in bytes. It must fit into a gossip message on the slowest supported link.
 pub const MAX_ENTRY_BYTES: usize = 16 << 10;
 
-/// One line.
+/// An entry in the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
     /// Who asked for the action, such as `user ada`, `client 5f…`, `operator`, or the node that the change came from,
@@ -22,7 +22,7 @@ pub struct AuditEntry {
     pub actor: String,
     /// What was asked for, such as `create_client`; or `changed` and `removed`, for a change that a peer sent.
     pub action: Cow<'static, str>,
-    /// What it was about.
+    /// The object of the action.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
     /// The id of the session that a log-in opened, by which it can be ended.
@@ -43,7 +43,8 @@ pub struct AuditEntry {
     /// Whether the first item in `entries` did not exist before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub new: bool,
-    /// More about what was done, such as `{"for": ["staff"]}` for the new rule of an app, or `{"user": "ada"}` for the person of a token.
+    /// Further details, such as `{"for": ["staff"]}` for an app's new access rule, or `{"user": "ada"}` for a token's
+    /// user.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub details: Map<String, Value>,
     /// The unique ID of a replicated entry: 32 hexadecimal digits.
@@ -116,12 +117,16 @@ impl AuditEntry {
     }
 }
 
-/// The key of a row: when it was written, and a number that tells lines of one write apart.
+/// The key of a row: its timestamp, and a number that distinguishes the entries of one write.
 pub fn key(at: Wall, number: usize) -> Vec<u8> {
     [at.0.to_be_bytes(), (number as u64).to_be_bytes()].concat()
 }
 
 /// When a row was written, by its key.
-pub fn written(key: &[u8]) -> Option<Wall> {
+pub fn key_time(key: &[u8]) -> Option<Wall> {
     Some(Wall(u64::from_be_bytes(key.get(..8)?.try_into().ok()?)))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::key_time as written;

@@ -2,7 +2,7 @@
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, Step, WireFault, array, fixed, list, text, tuple};
+use crate::codec::{Enc, EncodeResult, WireFault, array, fixed, list, text, tuple};
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, Dot, Hlc, Incarnation, MAX_SEQ, NodeId, Op, ReplicaId};
 use crate::state::{CellId, Collection, Value};
@@ -15,22 +15,22 @@ const MAX_OPS: usize = 65_536;
 #[derive(Default)]
 pub(super) struct ReplicaTable {
     /// The index of each replica in the table, sorted by id. Ids arrive in nearly this order.
-    places: Vec<(ReplicaId, u32)>,
+    indexes: Vec<(ReplicaId, u32)>,
     order: Vec<ReplicaId>,
 }
 
 impl ReplicaTable {
-    /// With room for so many.
-    pub(super) fn of(count: usize) -> ReplicaTable {
-        ReplicaTable { places: Vec::with_capacity(count), order: Vec::with_capacity(count) }
+    /// Creates a table with capacity for `count` replicas.
+    pub(super) fn with_capacity(count: usize) -> ReplicaTable {
+        ReplicaTable { indexes: Vec::with_capacity(count), order: Vec::with_capacity(count) }
     }
 
-    pub(super) fn place(&mut self, replica: ReplicaId) -> u32 {
-        match self.places.binary_search_by(|(known, _)| known.cmp(&replica)) {
-            Ok(at) => self.places[at].1,
+    pub(super) fn intern(&mut self, replica: ReplicaId) -> u32 {
+        match self.indexes.binary_search_by(|(known, _)| known.cmp(&replica)) {
+            Ok(at) => self.indexes[at].1,
             Err(at) => {
                 let next = self.order.len() as u32;
-                self.places.insert(at, (replica, next));
+                self.indexes.insert(at, (replica, next));
                 self.order.push(replica);
                 next
             }
@@ -38,9 +38,9 @@ impl ReplicaTable {
     }
 
     /// Adds the authors of a cell to the table, in the order in which the cell names them.
-    pub(super) fn take(&mut self, cell: &Cell<Value>) {
+    pub(super) fn add_authors(&mut self, cell: &Cell<Value>) {
         cell.context().for_each(|dot| {
-            self.place(dot.replica);
+            self.intern(dot.replica);
         });
     }
 
@@ -48,7 +48,7 @@ impl ReplicaTable {
         self.order.len()
     }
 
-    pub(super) fn write(&self, e: &mut Enc<'_>) -> Step {
+    pub(super) fn write(&self, e: &mut Enc<'_>) -> EncodeResult {
         e.array(self.order.len() as u64)?;
         self.order.iter().try_for_each(|replica| write_replica(e, *replica))
     }
@@ -58,7 +58,7 @@ impl ReplicaTable {
     }
 }
 
-pub(super) fn write_replica(e: &mut Enc<'_>, replica: ReplicaId) -> Step {
+pub(super) fn write_replica(e: &mut Enc<'_>, replica: ReplicaId) -> EncodeResult {
     e.array(2)?.bytes(&replica.node.0)?.u64(replica.incarnation.0)?;
     Ok(())
 }
@@ -69,9 +69,9 @@ pub(super) fn read_replica(d: &mut Decoder<'_>) -> Result<ReplicaId, WireFault> 
 }
 
 /// Reads an index into the table, and returns the replica id there.
-pub(super) fn read_place(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<ReplicaId, WireFault> {
-    let place = usize::try_from(d.u32()?).map_err(|_| WireFault("a replica index is out of range"))?;
-    table.get(place).copied().ok_or(WireFault("a replica index is out of range"))
+pub(super) fn read_replica_index(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<ReplicaId, WireFault> {
+    let index = usize::try_from(d.u32()?).map_err(|_| WireFault("a replica index is out of range"))?;
+    table.get(index).copied().ok_or(WireFault("a replica index is out of range"))
 }
 
 pub(super) fn read_seq(d: &mut Decoder<'_>) -> Result<u64, WireFault> {
@@ -81,7 +81,7 @@ pub(super) fn read_seq(d: &mut Decoder<'_>) -> Result<u64, WireFault> {
     }
 }
 
-pub(super) fn write_key(e: &mut Enc<'_>, key: &CellId) -> Step {
+pub(super) fn write_key(e: &mut Enc<'_>, key: &CellId) -> EncodeResult {
     e.u8(key.collection.0)?.str(&key.id)?;
     Ok(())
 }
@@ -90,12 +90,12 @@ pub(super) fn read_key(d: &mut Decoder<'_>) -> Result<CellId, WireFault> {
     Ok(CellId::new(Collection(d.u8()?), text(d, MAX_ID_BYTES)?))
 }
 
-/// One cell: its ops, each `[place, seq, hlc]` or, with a value, `[place, seq, hlc, value]`.
-pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, names: &mut ReplicaTable) -> Step {
+/// Writes a cell as an array of operations, each `[replica index, seq, hlc]`, followed by its value if it has one.
+pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(cell.ops().len() as u64)?;
     for op in cell.ops() {
         e.array(if op.value.is_some() { 4 } else { 3 })?;
-        e.u32(names.place(op.dot.replica))?.u64(op.dot.seq)?.u64(op.hlc.0)?;
+        e.u32(replicas.intern(op.dot.replica))?.u64(op.dot.seq)?.u64(op.hlc.0)?;
         if let Some(value) = &op.value {
             e.bytes(value.raw())?;
         }
@@ -109,7 +109,7 @@ pub(super) fn read_cell(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Cell
         if len < 3 {
             return Err(WireFault("an operation must have three or four elements"));
         }
-        let dot = Dot { replica: read_place(d, table)?, seq: read_seq(d)? };
+        let dot = Dot { replica: read_replica_index(d, table)?, seq: read_seq(d)? };
         let hlc = Hlc(d.u64()?);
         let value = if len == 4 { Some(read_value(d)?) } else { None };
         Ok(Op { dot, hlc, value })

@@ -4,7 +4,7 @@
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, Step, WireFault, decoded, encoded, fixed, tuple};
+use crate::codec::{Enc, EncodeResult, WireFault, decode_with, encode_with, fixed, tuple};
 use crate::fault::Reject;
 use crate::state::{ClaimStatus, CodeClaim, GrantId};
 
@@ -13,7 +13,7 @@ const VERSION: u8 = 1;
 
 /// Encodes a claim.
 pub fn encode(claim: &CodeClaim) -> Vec<u8> {
-    encoded(|e| write_claim(e, 3, claim))
+    encode_with(|e| write_claim(e, 3, claim))
 }
 
 /// Decodes [`encode`].
@@ -21,7 +21,7 @@ pub fn encode(claim: &CodeClaim) -> Vec<u8> {
 /// # Errors
 /// [`Reject::Malformed`] for any other bytes.
 pub fn decode(bytes: &[u8]) -> Result<CodeClaim, Reject> {
-    decoded(bytes, |d| read_claim(d, 3)).map_err(|_| Reject::Malformed)
+    decode_with(bytes, |d| read_claim(d, 3)).map_err(|_| Reject::Malformed)
 }
 
 /// Encodes the answer to a claim.
@@ -31,7 +31,7 @@ pub fn encode_answer(claim: &CodeClaim, status: ClaimStatus) -> Vec<u8> {
         ClaimStatus::Granted => 1,
         ClaimStatus::Spent => 2,
     };
-    encoded(|e| {
+    encode_with(|e| {
         write_claim(e, 4, claim)?;
         e.u8(number)?.ok()
     })
@@ -51,10 +51,10 @@ pub fn decode_answer(bytes: &[u8]) -> Result<(CodeClaim, ClaimStatus), Reject> {
             _ => Err(WireFault("a claim status must be 0, 1 or 2")),
         }
     };
-    decoded(bytes, read).map_err(|_| Reject::Malformed)
+    decode_with(bytes, read).map_err(|_| Reject::Malformed)
 }
 
-fn write_claim(e: &mut Enc<'_>, fields: u64, claim: &CodeClaim) -> Step {
+fn write_claim(e: &mut Enc<'_>, fields: u64, claim: &CodeClaim) -> EncodeResult {
     e.array(fields)?.u8(VERSION)?.bytes(&claim.grant.0)?.bytes(&claim.redemption)?.ok()
 }
 

@@ -1,13 +1,15 @@
-//! Messages: the body of a packet between peers. Both halves of a round have one shape.
+//! Encodes gossip messages, the bodies of packets between peers. A round's request and reply have the same format.
 
 use std::sync::Arc;
 
 use minicbor::Decoder;
 use minicbor::data::Type;
 
-use super::cell::{ReplicaTable, read_cell, read_key, read_place, read_seq, write_cell, write_key};
+use super::cell::{ReplicaTable, read_cell, read_key, read_replica_index, read_seq, write_cell, write_key};
 use super::mark::{Mark, read_mark, write_mark};
-use crate::codec::{Enc, Step, WireFault, array, decoded, encoded, encoded_in, fields, fixed, list, tuple};
+use crate::codec::{
+    Enc, EncodeResult, WireFault, array, decode_with, encode_into, encode_with, fields, fixed, list, tuple,
+};
 use crate::config::{
     MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
     MAX_WRAPPING_KEYS,
@@ -24,7 +26,7 @@ pub const VERSION: u8 = 2;
 const MAX_VECTOR: usize = 65_536;
 /// The most (node, version) pairs in a list of records, including those of former incarnations.
 const MAX_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
-/// Epochs of the expiring sets.
+/// The maximum number of epoch digests in a message.
 const MAX_EPOCHS: usize = 65_536;
 
 /// The most audit entries in one message.
@@ -33,7 +35,7 @@ pub(crate) const MAX_AUDIT_ENTRIES: usize = 512;
 /// One half of a round. It describes one view of its sender. An empty message carries no information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
-    /// The number of the sender's version vector. It grows with the vector, and starts anew with each incarnation.
+    /// The number of the sender's version vector. It increases with the vector, and restarts with each incarnation.
     pub number: u64,
     /// The number of the earlier vector to which `changes` are relative; 0 for the empty vector.
     pub base: u64,
@@ -51,7 +53,7 @@ pub struct Message {
     /// The digests by bucket. Sent while the root digests differ although the vectors are equal.
     pub buckets: Vec<Digest>,
     /// A part of the delta that the receiver lacks.
-    pub part: Option<Part>,
+    pub part: Option<DeltaPart>,
     /// The next part that the sender expects of the receiver's delta: the number of the delta, and the index of the part.
     pub want: Option<(u64, u32)>,
     /// Node records that the receiver may lack: their bytes and signatures.
@@ -64,7 +66,7 @@ pub struct Message {
     /// The version of the receiver's own record that the sender holds.
     pub your_record: u64,
     /// Expiring entries that the receiver may lack.
-    pub arrivals: Vec<Arrival>,
+    pub arrivals: Vec<WireEntry>,
     /// The kinds of expiring entries that the sender knows, a bit each.
     pub kinds: u64,
     /// The digest of all entries of the kinds in `kinds` above the sender's purge mark.
@@ -89,10 +91,10 @@ pub struct Message {
 
 /// An expiring entry in a gossip message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arrival {
+pub struct WireEntry {
     /// The entry's kind, which the receiver may not know.
     pub kind: EntryKind,
-    /// Which of the kind.
+    /// The entry's ID within its kind.
     pub id: [u8; 16],
     /// The time after which the entry is no longer needed.
     pub expiry: Wall,
@@ -105,10 +107,10 @@ pub type Nonce = [u8; 16];
 /// A record as its author signed it.
 pub type RawRecord = (Arc<[u8]>, Signature);
 
-/// One part of a delta: a delta that is applied as a whole when its last part is in. The vector of the message that
-/// carries it is the vector of the view that the delta was cut from.
+/// One part of a delta, which is merged atomically once its last part has arrived. The enclosing message has the
+/// version vector of the view from which the delta was taken.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct DeltaPart {
     /// The position of this part in the delta, from 0.
     pub index: u32,
     /// Whether it ends the delta.
@@ -132,7 +134,7 @@ pub enum Body {
     Refusal(FrameRefusal),
 }
 
-/// A signed reason, so that nobody else can make a node believe that it is refused.
+/// The reason for refusing a frame. It is signed, so that a third party cannot forge a refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FrameRefusal {
     /// [`Reject::ClockDrift`], [`Reject::Stale`] or [`Reject::Superseded`].
@@ -150,7 +152,7 @@ pub struct FrameRefusal {
 pub fn encode(body: &Body) -> Vec<u8> {
     match body {
         Body::Message(message) => encode_message(message),
-        Body::Refusal(refusal) => encoded(|e| {
+        Body::Refusal(refusal) => encode_with(|e| {
             e.array(5)?.u8(VERSION)?.u8(1)?.u8(refusal_code(refusal.reason))?.bytes(&refusal.answers)?;
             match &refusal.record {
                 Some(record) => write_record(e, record),
@@ -163,15 +165,15 @@ pub fn encode(body: &Body) -> Vec<u8> {
 
 /// Encodes a message as the body of a packet.
 pub fn encode_message(message: &Message) -> Vec<u8> {
-    let mut names = names(message);
-    let room = room_for(message) + 32 + 32 * names.len();
-    let named = names.len();
-    let out = encoded_in(Vec::with_capacity(room), |e| {
+    let mut replicas = replica_table(message);
+    let capacity = estimated_size(message) + 32 + 32 * replicas.len();
+    let table_len = replicas.len();
+    let out = encode_into(Vec::with_capacity(capacity), |e| {
         e.array(4)?.u8(VERSION)?.u8(0)?;
-        names.write(e)?;
-        write_message(e, message, &mut names)
+        replicas.write(e)?;
+        write_message(e, message, &mut replicas)
     });
-    assert_eq!(names.len(), named, "every replica id was in the table before it was written");
+    assert_eq!(replicas.len(), table_len, "every replica id was in the table before it was written");
     out
 }
 
@@ -181,13 +183,13 @@ pub fn encode_message(message: &Message) -> Vec<u8> {
 /// [`Reject::Version`] for a version that this build does not read, else [`Reject::Malformed`].
 pub fn decode(bytes: &[u8]) -> Result<Body, Reject> {
     check_version(bytes)?;
-    decoded(bytes, read_body).map_err(|_| Reject::Malformed)
+    decode_with(bytes, read_body).map_err(|_| Reject::Malformed)
 }
 
 /// Encodes a request for wrapping keys: their ids, at most [`MAX_WRAPPING_KEYS`]. The requester must check that each key of the
 /// answer has a requested id.
 pub fn encode_wrapping_question(ids: &[WrappingKeyId]) -> Vec<u8> {
-    encoded(|e| {
+    encode_with(|e| {
         e.array(2)?.u8(VERSION)?.array(ids.len() as u64)?;
         ids.iter().try_for_each(|id| e.bytes(&id.0)?.ok())
     })
@@ -198,12 +200,12 @@ pub fn encode_wrapping_question(ids: &[WrappingKeyId]) -> Vec<u8> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_wrapping_question(bytes: &[u8]) -> Result<Vec<WrappingKeyId>, Reject> {
-    versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(fixed(d)?))))
+    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(fixed(d)?))))
 }
 
 /// Encodes the answer to [`encode_wrapping_question`]: the requested keys that this node has.
 pub fn encode_wrapping_answer(secrets: &[&Secret32]) -> Vec<u8> {
-    encoded(|e| {
+    encode_with(|e| {
         e.array(2)?.u8(VERSION)?.array(secrets.len() as u64)?;
         secrets.iter().try_for_each(|secret| e.bytes(&secret[..])?.ok())
     })
@@ -214,17 +216,20 @@ pub fn encode_wrapping_answer(secrets: &[&Secret32]) -> Vec<u8> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_wrapping_answer(bytes: &[u8]) -> Result<Vec<Secret32>, Reject> {
-    versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(Secret32::new(fixed(d)?))))
+    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(Secret32::new(fixed(d)?))))
 }
 
-fn versioned<T>(bytes: &[u8], read: impl FnOnce(&mut Decoder<'_>) -> Result<T, WireFault>) -> Result<T, Reject> {
+fn decode_versioned<T>(
+    bytes: &[u8],
+    read: impl FnOnce(&mut Decoder<'_>) -> Result<T, WireFault>,
+) -> Result<T, Reject> {
     check_version(bytes)?;
     let read = |d: &mut Decoder<'_>| {
         tuple(d, 2)?;
         d.u8()?;
         read(d)
     };
-    decoded(bytes, read).map_err(|_| Reject::Malformed)
+    decode_with(bytes, read).map_err(|_| Reject::Malformed)
 }
 
 /// Checks the version of a body. Every body is an array whose first item is its version.
@@ -238,10 +243,10 @@ fn check_version(bytes: &[u8]) -> Result<(), Reject> {
 }
 
 /// The replica ids of a message, in the order in which the message refers to them.
-fn names(message: &Message) -> ReplicaTable {
-    let mut names = ReplicaTable::of(message.changes.len() + 2);
+fn replica_table(message: &Message) -> ReplicaTable {
+    let mut replicas = ReplicaTable::with_capacity(message.changes.len() + 2);
     let mut name = |replica: ReplicaId| {
-        names.place(replica);
+        replicas.intern(replica);
     };
     message.changes.iter().for_each(|(replica, _)| name(*replica));
     if let Some(part) = &message.part {
@@ -249,11 +254,11 @@ fn names(message: &Message) -> ReplicaTable {
         part.marks.iter().for_each(|mark| name(mark.replica));
         part.cells.iter().flat_map(|(_, cell)| cell.context()).for_each(|dot| name(dot.replica));
     }
-    names
+    replicas
 }
 
 /// The approximate encoded size of a message, to allocate its buffer at once.
-fn room_for(message: &Message) -> usize {
+fn estimated_size(message: &Message) -> usize {
     let Message { changes, buckets, part, records, record_versions, arrivals, epochs, .. } = message;
     let records: usize = records.iter().map(|(raw, signature)| raw.len() + signature.len() + 8).sum();
     let part = part.as_ref().map_or(0, |part| 128 + 96 * part.marks.len() + 256 * part.cells.len());
@@ -265,7 +270,7 @@ fn room_for(message: &Message) -> usize {
         + 32 * (record_versions.len() + arrivals.len() + epochs)
 }
 
-fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -> Step {
+fn write_message(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable) -> EncodeResult {
     let Message {
         number,
         base,
@@ -321,11 +326,11 @@ fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -
     e.u8(7)?.u64(purge_mark.0)?;
     e.u8(8)?.u64(your_incarnation.0)?;
     e.u8(19)?.u64(*kinds)?;
-    write_optional(e, message, names)
+    write_optional(e, message, replicas)
 }
 
 /// Writes the optional fields. A field without a value is left out.
-fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -> Step {
+fn write_optional(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable) -> EncodeResult {
     let Message { resync, changes, buckets, part, want, records, record_versions, arrivals, epochs, answers, .. } =
         message;
     if *resync {
@@ -333,7 +338,7 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) 
     }
     if !changes.is_empty() {
         e.u8(10)?;
-        write_vector(e, changes, names)?;
+        write_vector(e, changes, replicas)?;
     }
     if !buckets.is_empty() {
         e.u8(11)?.array(buckets.len() as u64)?;
@@ -341,7 +346,7 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) 
     }
     if let Some(part) = part {
         e.u8(12)?;
-        write_part(e, part, names)?;
+        write_part(e, part, replicas)?;
     }
     if let Some((delta, next)) = want {
         e.u8(13)?.array(2)?.u64(*delta)?.u32(*next)?;
@@ -381,7 +386,7 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) 
     Ok(())
 }
 
-fn write_record(e: &mut Enc<'_>, (raw, signature): &RawRecord) -> Step {
+fn write_record(e: &mut Enc<'_>, (raw, signature): &RawRecord) -> EncodeResult {
     e.array(2)?.bytes(raw)?.bytes(signature)?.ok()
 }
 
@@ -393,27 +398,27 @@ fn refusal_code(reason: Reject) -> u8 {
     }
 }
 
-fn write_part(e: &mut Enc<'_>, part: &Part, names: &mut ReplicaTable) -> Step {
-    let Part { index, last, full, floor, marks, cells } = part;
+fn write_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
+    let DeltaPart { index, last, full, floor, marks, cells } = part;
     e.array(6)?.u32(*index)?.bool(*last)?.bool(*full)?;
-    write_vector(e, floor, names)?;
+    write_vector(e, floor, replicas)?;
     e.array(marks.len() as u64)?;
-    marks.iter().try_for_each(|mark| write_mark(e, mark, names))?;
+    marks.iter().try_for_each(|mark| write_mark(e, mark, replicas))?;
     e.array(cells.len() as u64)?;
     for (key, cell) in cells {
         e.array(3)?;
         write_key(e, key)?;
-        write_cell(e, cell, names)?;
+        write_cell(e, cell, replicas)?;
     }
     Ok(())
 }
 
-fn write_vector(e: &mut Enc<'_>, entries: &[(ReplicaId, u64)], names: &mut ReplicaTable) -> Step {
+fn write_vector(e: &mut Enc<'_>, entries: &[(ReplicaId, u64)], replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(entries.len() as u64)?;
-    entries.iter().try_for_each(|(replica, seq)| e.array(2)?.u32(names.place(*replica))?.u64(*seq)?.ok())
+    entries.iter().try_for_each(|(replica, seq)| e.array(2)?.u32(replicas.intern(*replica))?.u64(*seq)?.ok())
 }
 
-fn write_arrival(e: &mut Enc<'_>, Arrival { kind, id, expiry, value }: &Arrival) -> Step {
+fn write_arrival(e: &mut Enc<'_>, WireEntry { kind, id, expiry, value }: &WireEntry) -> EncodeResult {
     let value = value.bytes();
     e.array(3 + u64::from(!value.is_empty()))?.u8(kind.0)?.bytes(id)?.u64(expiry.0)?;
     if value.is_empty() { Ok(()) } else { e.bytes(value)?.ok() }
@@ -482,6 +487,7 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
         }
         Ok(true)
     })?;
+    // The mask selects the required keys: 0 to 8, and 19.
     if seen & 0x801ff == 0x801ff { Ok(message) } else { Err(WireFault("a message is missing a required field")) }
 }
 
@@ -490,7 +496,7 @@ fn read_audit_entry(d: &mut Decoder<'_>) -> Result<(u64, TimedAuditEntry), WireF
     Ok((d.u64()?, (Wall(d.u64()?), d.bytes()?.into())))
 }
 
-fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Part, WireFault> {
+fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<DeltaPart, WireFault> {
     tuple(d, 6)?;
     let (index, last, full) = (d.u32()?, d.bool()?, d.bool()?);
     let floor = read_vector(d, table)?;
@@ -503,13 +509,13 @@ fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Part, WireFault
         let cell = read_cell(d, table)?;
         Ok((key, cell))
     })?;
-    Ok(Part { index, last, full, floor, marks, cells })
+    Ok(DeltaPart { index, last, full, floor, marks, cells })
 }
 
 fn read_vector(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Vec<(ReplicaId, u64)>, WireFault> {
     list(d, MAX_VECTOR, |d| {
         tuple(d, 2)?;
-        Ok((read_place(d, table)?, read_seq(d)?))
+        Ok((read_replica_index(d, table)?, read_seq(d)?))
     })
 }
 
@@ -523,7 +529,7 @@ fn read_version(d: &mut Decoder<'_>) -> Result<(NodeId, u64), WireFault> {
     Ok((NodeId(fixed(d)?), d.u64()?))
 }
 
-fn read_arrival(d: &mut Decoder<'_>) -> Result<Arrival, WireFault> {
+fn read_arrival(d: &mut Decoder<'_>) -> Result<WireEntry, WireFault> {
     let len = array(d, 4)?;
     if len < 3 {
         return Err(WireFault("an expiring entry must have three or four elements"));
@@ -533,10 +539,14 @@ fn read_arrival(d: &mut Decoder<'_>) -> Result<Arrival, WireFault> {
     if value.len() > MAX_ENTRY_BYTES {
         return Err(WireFault("the value of an expiring entry is too long"));
     }
-    Ok(Arrival { kind, id, expiry, value: EntryValue::new(value) })
+    Ok(WireEntry { kind, id, expiry, value: EntryValue::new(value) })
 }
 
 fn read_epoch(d: &mut Decoder<'_>) -> Result<(Span, Digest), WireFault> {
     tuple(d, 3)?;
     Ok(((d.u8()?, Epoch(d.u64()?)), Digest(fixed(d)?)))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DeltaPart as Part, WireEntry as Arrival};

@@ -9,7 +9,6 @@ pub mod audit_copy;
 mod audit_users;
 mod cell;
 pub mod claim;
-pub mod former;
 pub mod imports;
 pub mod mark;
 pub mod message;
@@ -17,6 +16,11 @@ pub mod packet;
 pub mod query;
 pub mod record;
 pub mod row;
+pub mod upgrade;
 
 pub use crate::codec::WireFault;
 pub use cell::cell_size;
+
+// Released names.
+#[doc(hidden)]
+pub use self::upgrade as former;

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, Step, WireFault, decoded, encoded_in, fields, fixed, list, text, tuple};
+use crate::codec::{Enc, EncodeResult, WireFault, decode_with, encode_into, fields, fixed, list, text, tuple};
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
 use crate::state::{
-    Capability, Collection, KeyStage, NodeRecord, PublishedKey, RoleGroups, Unconfirmed, WrappingKeyId,
+    Capability, Collection, KeyStage, NodeRecord, PublishedKey, RecoveryMark, RoleGroups, WrappingKeyId,
 };
 use crate::time::Wall;
 
-const TAG: &[u8] = b"symbolon/record/v1\0";
+const SIGNATURE_CONTEXT: &[u8] = b"symbolon/record/v1\0";
 /// The initial size of the buffer. Most records fit into it.
-const ROOM: usize = 2048;
+const INITIAL_CAPACITY: usize = 2048;
 /// The largest record that is read.
 pub const MAX_RECORD_BYTES: usize = 10 << 10;
 /// The most signing keys of algorithms other than ES256 that are accepted. It leaves room for algorithms of newer builds.
@@ -28,14 +28,14 @@ const MAX_CAPABILITIES: usize = 256;
 
 /// Signs a record: fills in its bytes and its signature.
 pub fn sign(mut record: NodeRecord, key: &dyn SigningKey, cluster: &[u8; 16]) -> NodeRecord {
-    record.raw = encoded_in(Vec::with_capacity(ROOM), |e| write(e, &record)).into();
-    record.signature = key.sign(&signed(cluster, &record.raw));
+    record.raw = encode_into(Vec::with_capacity(INITIAL_CAPACITY), |e| write(e, &record)).into();
+    record.signature = key.sign(&signed_bytes(cluster, &record.raw));
     record
 }
 
 /// Returns true if this key signed the record for this cluster.
 pub fn verify(record: &NodeRecord, key: &dyn VerifyingKey, cluster: &[u8; 16]) -> bool {
-    key.verify(&signed(cluster, &record.raw), &record.signature)
+    key.verify(&signed_bytes(cluster, &record.raw), &record.signature)
 }
 
 /// Decodes a record. Its signature is not verified yet.
@@ -46,7 +46,7 @@ pub fn decode(raw: &Arc<[u8]>, signature: Signature) -> Result<NodeRecord, WireF
     if raw.len() > MAX_RECORD_BYTES {
         return Err(WireFault("a node record is too long"));
     }
-    let mut record = decoded(raw, read)?;
+    let mut record = decode_with(raw, read)?;
     record.raw = raw.clone();
     record.signature = signature;
     Ok(record)
@@ -59,11 +59,11 @@ pub fn subject(raw: &[u8]) -> Option<NodeId> {
     (head.u8().ok()? == 0).then(|| fixed(&mut head).ok().map(NodeId))?
 }
 
-fn signed(cluster: &[u8; 16], raw: &[u8]) -> Vec<u8> {
-    [TAG, cluster, raw].concat()
+fn signed_bytes(cluster: &[u8; 16], raw: &[u8]) -> Vec<u8> {
+    [SIGNATURE_CONTEXT, cluster, raw].concat()
 }
 
-fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
+fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
     let NodeRecord {
         node,
         version,
@@ -116,7 +116,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     }
     if !further.is_empty() {
         e.u8(10)?.array(further.len() as u64)?;
-        further.into_iter().try_for_each(|key| write_further_key(e, key))?;
+        further.into_iter().try_for_each(|key| write_tagged_key(e, key))?;
     }
     if !link.is_empty() {
         e.u8(11)?.str(link)?;
@@ -133,14 +133,14 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
 }
 
-fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> Step {
+fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> EncodeResult {
     if numbers.len() > 0 {
         e.u8(key)?.array(numbers.len() as u64)?;
     }
     numbers.try_for_each(|number| e.u8(number)?.ok())
 }
 
-fn write_role_groups(e: &mut Enc<'_>, groups: &RoleGroups) -> Step {
+fn write_role_groups(e: &mut Enc<'_>, groups: &RoleGroups) -> EncodeResult {
     e.u8(73)?.array(3)?.str(&groups.admin_group)?.str(&groups.helper_group)?;
     e.bool(groups.is_helper_from_option)?.ok()
 }
@@ -152,7 +152,7 @@ fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
     Ok(RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option: d.bool()? })
 }
 
-fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> Step {
+fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> EncodeResult {
     if !sections.is_empty() {
         e.u8(60)?.array(sections.len() as u64)?;
     }
@@ -165,33 +165,33 @@ fn read_local_section(d: &mut Decoder<'_>) -> Result<(String, u32), WireFault> {
 }
 
 /// The number that stands for a mark in records. It never changes.
-fn mark_number(mark: Unconfirmed) -> u8 {
+fn mark_number(mark: RecoveryMark) -> u8 {
     match mark {
-        Unconfirmed::Lost => 0,
-        Unconfirmed::Restored => 1,
-        Unconfirmed::Joining => 2,
+        RecoveryMark::Lost => 0,
+        RecoveryMark::Restored => 1,
+        RecoveryMark::Joining => 2,
     }
 }
 
 /// Reads a mark. One that only a newer build knows counts as a lost database, so that the check fails closed.
-fn read_mark(d: &mut Decoder<'_>) -> Result<Unconfirmed, WireFault> {
+fn read_mark(d: &mut Decoder<'_>) -> Result<RecoveryMark, WireFault> {
     let number = d.u8()?;
-    let known = [Unconfirmed::Restored, Unconfirmed::Joining].into_iter().find(|mark| mark_number(*mark) == number);
-    Ok(known.unwrap_or(Unconfirmed::Lost))
+    let known = [RecoveryMark::Restored, RecoveryMark::Joining].into_iter().find(|mark| mark_number(*mark) == number);
+    Ok(known.unwrap_or(RecoveryMark::Lost))
 }
 
-fn write_es256_key(e: &mut Enc<'_>, key: &PublishedKey) -> Step {
+fn write_es256_key(e: &mut Enc<'_>, key: &PublishedKey) -> EncodeResult {
     e.array(5)?;
     write_key(e, key)
 }
 
 /// Writes a key with its algorithm in front. Builds that know only ES256 skip the whole field.
-fn write_further_key(e: &mut Enc<'_>, key: &PublishedKey) -> Step {
-    e.array(6)?.u8(number(key.algorithm()))?;
+fn write_tagged_key(e: &mut Enc<'_>, key: &PublishedKey) -> EncodeResult {
+    e.array(6)?.u8(algorithm_code(key.algorithm()))?;
     write_key(e, key)
 }
 
-fn write_key(e: &mut Enc<'_>, key: &PublishedKey) -> Step {
+fn write_key(e: &mut Enc<'_>, key: &PublishedKey) -> EncodeResult {
     let (stage, until) = match key.stage {
         KeyStage::Upcoming => (0, 0),
         KeyStage::Active => (1, 0),
@@ -201,7 +201,7 @@ fn write_key(e: &mut Enc<'_>, key: &PublishedKey) -> Step {
 }
 
 /// The number that stands for an algorithm in records. It never changes.
-fn number(algorithm: JwsAlgorithm) -> u8 {
+fn algorithm_code(algorithm: JwsAlgorithm) -> u8 {
     match algorithm {
         JwsAlgorithm::Es256 => 0,
         JwsAlgorithm::Rs256 => 1,
@@ -228,7 +228,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             7 => token_keys = list(d, MAX_TOKEN_KEYS, read_es256_key)?,
             8 => wrapping = list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(fixed(d)?)))?,
             9 => signed = Wall(d.u64()?),
-            10 => further = list(d, MAX_READ_KEYS, read_further_key)?,
+            10 => further = list(d, MAX_READ_KEYS, read_tagged_key)?,
             11 => link = text(d, MAX_ADDRESS_BYTES)?.into(),
             12 => obeys = list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
             13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
@@ -275,10 +275,10 @@ fn read_es256_key(d: &mut Decoder<'_>) -> Result<Option<PublishedKey>, WireFault
 }
 
 /// Reads a key of another algorithm. Returns `None` if this build does not know its algorithm or its stage.
-fn read_further_key(d: &mut Decoder<'_>) -> Result<Option<PublishedKey>, WireFault> {
+fn read_tagged_key(d: &mut Decoder<'_>) -> Result<Option<PublishedKey>, WireFault> {
     tuple(d, 6)?;
     let algorithm = d.u8()?;
-    let algorithm = JwsAlgorithm::ALL.into_iter().find(|known| number(*known) == algorithm);
+    let algorithm = JwsAlgorithm::ALL.into_iter().find(|known| algorithm_code(*known) == algorithm);
     let (kid, public) = (text(d, 64)?.into(), d.bytes()?);
     let public = algorithm
         .filter(|known| *known != JwsAlgorithm::Es256)
@@ -286,7 +286,7 @@ fn read_further_key(d: &mut Decoder<'_>) -> Result<Option<PublishedKey>, WireFau
     read_key(d, kid, public)
 }
 
-/// What follows the public key.
+/// Reads the publication time and stage that follow a public key.
 fn read_key(
     d: &mut Decoder<'_>,
     kid: Arc<str>,

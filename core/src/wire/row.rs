@@ -5,7 +5,7 @@ use minicbor::Decoder;
 
 use super::cell::{ReplicaTable, read_cell, read_replica, read_seq, write_cell, write_replica};
 use super::record;
-use crate::codec::{WireFault, decoded, encoded, encoded_in, fields, fixed, list, text, tuple};
+use crate::codec::{WireFault, decode_with, encode_into, encode_with, fields, fixed, list, text, tuple};
 use crate::config::MAX_ADDRESS_BYTES;
 use crate::crdt::{Cell, Digest, Hlc, Incarnation, NodeId, ReplicaId};
 use crate::crypto::Signature;
@@ -17,7 +17,7 @@ use crate::time::Wall;
 pub const VERSION: u32 = 2;
 
 /// The first byte of the keys of statements.
-const STATEMENT: u8 = b's';
+const STATEMENT_PREFIX: u8 = b's';
 
 /// The single row of the meta table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub struct Meta {
 /// The key of the meta row.
 pub const META_KEY: &[u8] = b"meta";
 
-/// A row of cells.
+/// The key of a cell's row.
 pub fn cell_key(key: &CellId) -> Vec<u8> {
     [&[key.collection.0], key.id.as_bytes()].concat()
 }
@@ -64,17 +64,17 @@ pub fn read_cell_key(bytes: &[u8]) -> Result<CellId, WireFault> {
 
 /// The value of a row of cells.
 pub fn cell(cell: &Cell<Value>) -> Vec<u8> {
-    let mut names = ReplicaTable::default();
-    names.take(cell);
-    encoded_in(Vec::with_capacity(room_for(cell)), |e| {
+    let mut replicas = ReplicaTable::default();
+    replicas.add_authors(cell);
+    encode_into(Vec::with_capacity(max_row_size(cell)), |e| {
         e.array(3)?.u32(VERSION)?;
-        names.write(e)?;
-        write_cell(e, cell, &mut names)
+        replicas.write(e)?;
+        write_cell(e, cell, &mut replicas)
     })
 }
 
 /// An upper bound for the length of a cell's row.
-fn room_for(cell: &Cell<Value>) -> usize {
+fn max_row_size(cell: &Cell<Value>) -> usize {
     let values = cell.siblings().map(|sibling| sibling.value.raw().len() + 8);
     16 + 64 * cell.ops().len() + values.sum::<usize>()
 }
@@ -84,7 +84,7 @@ fn room_for(cell: &Cell<Value>) -> usize {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_cell_row(bytes: &[u8]) -> Result<Cell<Value>, WireFault> {
-    versioned(bytes, 3, |d| {
+    decode_versioned(bytes, 3, |d| {
         let table = ReplicaTable::read(d)?;
         read_cell(d, &table)
     })
@@ -92,17 +92,17 @@ pub fn read_cell_row(bytes: &[u8]) -> Result<Cell<Value>, WireFault> {
 
 /// The value of a row of cells whose content is secret: [`cell`], encrypted.
 pub fn sealed_cell(sealed: &[u8]) -> Vec<u8> {
-    encoded(|e| e.array(2)?.u32(VERSION)?.bytes(sealed)?.ok())
+    encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(sealed)?.ok())
 }
 
 /// Reads [`sealed_cell`]; `None` if the row is not encrypted.
 pub fn read_sealed_cell(bytes: &[u8]) -> Option<&[u8]> {
-    versioned(bytes, 2, |d| Ok(d.bytes()?)).ok()
+    decode_versioned(bytes, 2, |d| Ok(d.bytes()?)).ok()
 }
 
 /// The key of a mark.
 pub fn mark_key(replica: ReplicaId) -> Vec<u8> {
-    encoded(|e| write_replica(e, replica))
+    encode_with(|e| write_replica(e, replica))
 }
 
 /// Reads [`mark_key`].
@@ -110,15 +110,15 @@ pub fn mark_key(replica: ReplicaId) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_mark_key(bytes: &[u8]) -> Result<ReplicaId, WireFault> {
-    decoded(bytes, read_replica)
+    decode_with(bytes, read_replica)
 }
 
 /// The value of a mark: the entry of the version vector, and the signed mark that covers it. This node's own entries have no
 /// signed mark here, because theirs are signed when they are sent.
 pub fn mark(seq: u64, signed: Option<(u64, Signature)>) -> Vec<u8> {
-    encoded(|e| {
-        let (reach, signature) = signed.unwrap_or((0, [0; 64]));
-        e.array(4)?.u32(VERSION)?.u64(seq)?.u64(reach)?.bytes(&signature)?.ok()
+    encode_with(|e| {
+        let (signed_seq, signature) = signed.unwrap_or((0, [0; 64]));
+        e.array(4)?.u32(VERSION)?.u64(seq)?.u64(signed_seq)?.bytes(&signature)?.ok()
     })
 }
 
@@ -127,10 +127,10 @@ pub fn mark(seq: u64, signed: Option<(u64, Signature)>) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_mark(bytes: &[u8]) -> Result<(u64, Option<(u64, Signature)>), WireFault> {
-    versioned(bytes, 4, |d| {
+    decode_versioned(bytes, 4, |d| {
         let seq = read_seq(d)?;
-        let (reach, signature) = (d.u64()?, fixed(d)?);
-        Ok((seq, (reach > 0).then_some((reach, signature))))
+        let (signed_seq, signature) = (d.u64()?, fixed(d)?);
+        Ok((seq, (signed_seq > 0).then_some((signed_seq, signature))))
     })
 }
 
@@ -146,8 +146,8 @@ pub fn former_key(node: NodeId, incarnation: Incarnation) -> Vec<u8> {
 
 /// The value of a row of records.
 pub fn record(record: &NodeRecord) -> Vec<u8> {
-    let room = record.raw.len() + record.signature.len() + 16;
-    encoded_in(Vec::with_capacity(room), |e| {
+    let capacity = record.raw.len() + record.signature.len() + 16;
+    encode_into(Vec::with_capacity(capacity), |e| {
         e.array(3)?.u32(VERSION)?.bytes(&record.raw)?.bytes(&record.signature)?.ok()
     })
 }
@@ -157,7 +157,7 @@ pub fn record(record: &NodeRecord) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_record(bytes: &[u8]) -> Result<NodeRecord, WireFault> {
-    versioned(bytes, 3, |d| {
+    decode_versioned(bytes, 3, |d| {
         let raw = d.bytes()?.into();
         record::decode(&raw, fixed(d)?)
     })
@@ -170,7 +170,7 @@ pub fn entry_key(id: EntryId) -> Vec<u8> {
 
 /// The value of a row of expiring entries.
 pub fn entry(expiry: Wall, value: &EntryValue) -> Vec<u8> {
-    encoded(|e| e.array(3)?.u32(VERSION)?.u64(expiry.0)?.bytes(value.bytes())?.ok())
+    encode_with(|e| e.array(3)?.u32(VERSION)?.u64(expiry.0)?.bytes(value.bytes())?.ok())
 }
 
 /// Reads a row of expiring entries: kind, id, expiry and value.
@@ -184,22 +184,23 @@ pub fn read_entry(key: &[u8], value: &[u8]) -> Result<(EntryKind, [u8; 16], Wall
     if slot.len() != 8 {
         return Err(fault);
     }
-    versioned(value, 3, |d| Ok((EntryKind(*kind), *id, Wall(d.u64()?), EntryValue::new(d.bytes()?))))
+    decode_versioned(value, 3, |d| Ok((EntryKind(*kind), *id, Wall(d.u64()?), EntryValue::new(d.bytes()?))))
 }
 
-/// The key of a statement about a member. Statements lie among the pinned peers, which survive the loss of the database.
+/// The key of a membership statement. Statements are stored with the pinned peers, which survive the loss of the
+/// database.
 pub fn statement_key(id: [u8; 16]) -> Vec<u8> {
-    [&[STATEMENT], &id[..]].concat()
+    [&[STATEMENT_PREFIX], &id[..]].concat()
 }
 
 /// Returns true if this is the key of a statement, and not of a pinned peer.
 pub fn is_statement_key(key: &[u8]) -> bool {
-    key.len() == 17 && key[0] == STATEMENT
+    key.len() == 17 && key[0] == STATEMENT_PREFIX
 }
 
 /// The value of a statement.
 pub fn statement(bytes: &[u8]) -> Vec<u8> {
-    encoded(|e| e.array(2)?.u32(VERSION)?.bytes(bytes)?.ok())
+    encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(bytes)?.ok())
 }
 
 /// Reads [`statement`].
@@ -207,13 +208,15 @@ pub fn statement(bytes: &[u8]) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_statement(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
-    versioned(bytes, 2, |d| Ok(d.bytes()?.to_vec()))
+    decode_versioned(bytes, 2, |d| Ok(d.bytes()?.to_vec()))
 }
 
 /// The value of a row of pinned peers; its key is the node id.
 pub fn pinned(peer: &PinnedPeer) -> Vec<u8> {
     let PinnedPeer { node, gossip_key, kem_key, address, .. } = peer;
-    encoded(|e| e.array(5)?.u32(VERSION)?.bytes(&node.0)?.bytes(gossip_key)?.bytes(&kem_key[..])?.str(address)?.ok())
+    encode_with(|e| {
+        e.array(5)?.u32(VERSION)?.bytes(&node.0)?.bytes(gossip_key)?.bytes(&kem_key[..])?.str(address)?.ok()
+    })
 }
 
 /// Reads [`pinned`].
@@ -221,7 +224,7 @@ pub fn pinned(peer: &PinnedPeer) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_pinned(bytes: &[u8]) -> Result<PinnedPeer, WireFault> {
-    versioned(bytes, 5, |d| {
+    decode_versioned(bytes, 5, |d| {
         let (node, gossip_key, kem_key) = (NodeId(fixed(d)?), fixed(d)?, Box::new(fixed(d)?));
         Ok(PinnedPeer::new(node, gossip_key, kem_key, text(d, MAX_ADDRESS_BYTES)?))
     })
@@ -234,7 +237,7 @@ pub fn meta(meta: &Meta) -> Vec<u8> {
     let times = || times.into_iter().filter_map(|(key, time)| Some((key, time?)));
     let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members)];
     let flags = || flags.into_iter().filter(|(_, is_set)| *is_set);
-    encoded(|e| {
+    encode_with(|e| {
         e.array(2)?.u32(VERSION)?.map(5 + (times().count() + flags().count()) as u64)?;
         e.u8(0)?.u64(incarnation.0)?;
         e.u8(1)?.u64(clock.0)?;
@@ -256,7 +259,7 @@ pub fn meta(meta: &Meta) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_meta(bytes: &[u8]) -> Result<Meta, WireFault> {
-    versioned(bytes, 2, |d| {
+    decode_versioned(bytes, 2, |d| {
         let mut meta = Meta::default();
         fields(d, |key, d| {
             match key {
@@ -291,7 +294,7 @@ pub fn token_secret_key(kid: &str) -> Vec<u8> {
 }
 
 /// The row of a private key of any algorithm but ES256. Older builds do not read such rows.
-pub fn further_secret_key(kid: &str) -> Vec<u8> {
+pub fn jws_secret_key(kid: &str) -> Vec<u8> {
     [b"jws/", kid.as_bytes()].concat()
 }
 
@@ -305,12 +308,12 @@ fn read_floor_entry(d: &mut Decoder<'_>) -> Result<(ReplicaId, u64), WireFault> 
     Ok((read_replica(d)?, read_seq(d)?))
 }
 
-fn versioned<'b, T>(
+fn decode_versioned<'b, T>(
     bytes: &'b [u8],
     len: usize,
     read: impl FnOnce(&mut Decoder<'b>) -> Result<T, WireFault>,
 ) -> Result<T, WireFault> {
-    decoded(bytes, |d| {
+    decode_with(bytes, |d| {
         tuple(d, len)?;
         match d.u32()? {
             VERSION => read(d),
@@ -318,3 +321,7 @@ fn versioned<'b, T>(
         }
     })
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::jws_secret_key as further_secret_key;

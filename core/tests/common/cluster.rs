@@ -7,10 +7,7 @@ use std::sync::Arc;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
-use symbolon_core::admin::{CreateClient, Created, PeerInfo, PinPeer, PutPlain};
-use symbolon_core::ask::{
-    Actor, AnyAnswer, Change, Context, Outcome, Question, Receipt, Unavailable, WriteConcern, typed,
-};
+use symbolon_core::admin::{CreateClient, NewClientCredentials, PeerInfo, PinPeer, PutItem};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::crypto::Crypto;
@@ -18,9 +15,14 @@ use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
 use symbolon_core::replica::{
-    BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, Recovered, Replica,
+    BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, RecoveredRows, Replica,
 };
-use symbolon_core::state::{Client, ClientAuthMethod, DataKey, EntryId, Kind, Member, Scope, View};
+use symbolon_core::request::{
+    Actor, AnyAnswer, Change, Context, Outcome, Question, Receipt, Unavailable, WriteConcern, downcast_answer,
+};
+use symbolon_core::state::{
+    Client, ClientAuthMethod, CollectionInfo, CollectionValue, DataKey, EntryId, Scope, View,
+};
 use symbolon_core::testkit;
 pub use symbolon_core::testkit::Disk;
 use symbolon_core::time::{Now, Tick, Wall};
@@ -29,12 +31,12 @@ use symbolon_core::time::{Now, Tick, Wall};
 pub const EPOCH_MS: u64 = 1_800_000_000_000;
 
 /// An answer, with the receipt of which nodes hold its changes.
-pub type Answered = (Result<AnyAnswer, Unavailable>, Receipt);
+pub type CallResult = (Result<AnyAnswer, Unavailable>, Receipt);
 
 /// A question that revokes many entries at once.
-pub struct VoidAll(pub Vec<(EntryId, Wall)>);
+pub struct RevokeAll(pub Vec<(EntryId, Wall)>);
 
-impl Question for VoidAll {
+impl Question for RevokeAll {
     type Answer = ();
 
     const NAME: &'static str = "void_all";
@@ -59,9 +61,9 @@ impl Question for Write {
 }
 
 /// A question that reports something as missing, so that peers are asked for it before the answer.
-pub struct Miss(pub DataKey);
+pub struct ForceLookup(pub DataKey);
 
-impl Question for Miss {
+impl Question for ForceLookup {
     type Answer = ();
 
     const NAME: &'static str = "miss";
@@ -98,25 +100,25 @@ pub struct Node {
 }
 
 /// The faults of the simulated network, drawn from a seed.
-pub struct Weather {
+pub struct FaultProfile {
     rng: ChaCha8Rng,
     /// How many of a thousand messages are silently dropped.
     pub lost_per_mille: u32,
-    /// So many requests arrive twice.
+    /// How many of a thousand requests are duplicated.
     pub doubled_per_mille: u32,
     /// The maximum delay of a message. Different delays reorder messages.
     pub delay_ms: u64,
-    /// And at least so long.
+    /// The minimum delay of a message.
     pub least_ms: u64,
 }
 
-impl Weather {
-    pub fn new(seed: u8, lost_per_mille: u32, doubled_per_mille: u32, delay_ms: u64) -> Weather {
+impl FaultProfile {
+    pub fn new(seed: u8, lost_per_mille: u32, doubled_per_mille: u32, delay_ms: u64) -> FaultProfile {
         let rng = ChaCha8Rng::from_seed([seed; 32]);
-        Weather { rng, lost_per_mille, doubled_per_mille, delay_ms, least_ms: 0 }
+        FaultProfile { rng, lost_per_mille, doubled_per_mille, delay_ms, least_ms: 0 }
     }
 
-    fn strikes(&mut self, per_mille: u32) -> bool {
+    fn occurs(&mut self, per_mille: u32) -> bool {
         self.rng.next_u32() % 1000 < per_mille
     }
 
@@ -125,24 +127,24 @@ impl Weather {
     }
 }
 
-/// What travels.
+/// A message in flight.
 #[derive(Clone)]
-enum Parcel {
+enum NetworkMessage {
     Request { from: usize, to: usize, exchange: ExchangeId, frame: Vec<u8> },
     Response { to: usize, exchange: ExchangeId, outcome: Result<Vec<u8>, Option<Reject>> },
 }
 
-/// All of them.
+/// The nodes and the network between them.
 pub struct Cluster {
     pub nodes: Vec<Node>,
     pub elapsed_ms: u64,
-    pub answers: BTreeMap<CallId, Answered>,
+    pub answers: BTreeMap<CallId, CallResult>,
     reports: BTreeMap<CallId, Stats>,
     /// Links that are cut, by (from, to).
     pub cut: BTreeSet<(usize, usize)>,
     /// Links on which frames are silently dropped, by (from, to): requests and replies alike.
     pub silent: BTreeSet<(usize, usize)>,
-    pub weather: Option<Weather>,
+    pub weather: Option<FaultProfile>,
     /// The bandwidth of each connection, in bytes per millisecond.
     pub bandwidth: Option<u64>,
     /// Nodes that receive no requests for wrapping keys.
@@ -154,7 +156,7 @@ pub struct Cluster {
     effects: VecDeque<(usize, Effect)>,
     carrying_out: bool,
     /// The messages in flight, by arrival time and then in the order of sending.
-    parcels: BTreeMap<(u64, u64), Parcel>,
+    parcels: BTreeMap<(u64, u64), NetworkMessage>,
     sent: u64,
     open: BTreeMap<CallId, (usize, usize, ExchangeId)>,
     next_call: u64,
@@ -176,14 +178,14 @@ pub fn shop() -> Client {
 }
 
 /// Defines a scope of this name and description.
-pub fn scope(name: &str) -> PutPlain {
-    let kind = Kind::of(Scope::COLLECTION).expect("scopes are in the table");
-    PutPlain { kind, id: name.into(), fields: serde_json::json!({ "description": name }) }
+pub fn scope(name: &str) -> PutItem {
+    let kind = CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table");
+    PutItem { kind, id: name.into(), fields: serde_json::json!({ "description": name }) }
 }
 
 impl Cluster {
     /// Boots nodes `n1` to `n<count>`, which have not pinned each other.
-    pub fn strangers(count: usize) -> Cluster {
+    pub fn unpinned(count: usize) -> Cluster {
         let mut cluster = Cluster {
             nodes: Vec::new(),
             elapsed_ms: 0,
@@ -203,23 +205,23 @@ impl Cluster {
             open: BTreeMap::new(),
             next_call: 0,
         };
-        for place in 0..count {
-            cluster.add(&format!("n{}", place + 1));
+        for index in 0..count {
+            cluster.add(&format!("n{}", index + 1));
         }
         cluster
     }
 
     /// Boots `count` nodes, pins each at all others, and lets them settle.
     pub fn of(count: usize) -> Cluster {
-        let mut cluster = Cluster::strangers(count);
-        cluster.seed_all();
+        let mut cluster = Cluster::unpinned(count);
+        cluster.pin_all();
         cluster.run_ms(5_000);
         cluster
     }
 
     pub fn add(&mut self, name: &str) -> usize {
-        let place = self.nodes.len();
-        let crypto = soft::crypto(Arc::new(SeededRandom::new([place as u8 + 1; 32])));
+        let index = self.nodes.len();
+        let crypto = soft::crypto(Arc::new(SeededRandom::new([index as u8 + 1; 32])));
         let keys = IdentityKeys::generate(&crypto);
         let config = Arc::new(config(name));
         let view = {
@@ -227,7 +229,7 @@ impl Cluster {
                 config.clone(),
                 crypto.clone(),
                 keys.clone(),
-                Recovered::default(),
+                RecoveredRows::default(),
                 [0; 32],
                 self.at(0),
             )
@@ -248,8 +250,8 @@ impl Cluster {
             blocked: Vec::new(),
             boots: 0,
         });
-        self.boot(place).expect("an empty disk boots");
-        place
+        self.boot(index).expect("an empty disk boots");
+        index
     }
 
     fn at(&self, skew_ms: i64) -> Now {
@@ -257,77 +259,77 @@ impl Cluster {
         Now { tick: Tick(self.elapsed_ms), wall: Wall(wall) }
     }
 
-    pub fn now(&self, place: usize) -> Now {
-        self.at(self.nodes[place].skew_ms)
+    pub fn now(&self, index: usize) -> Now {
+        self.at(self.nodes[index].skew_ms)
     }
 
     /// Begins a new incarnation on the disk as it is.
-    pub fn boot(&mut self, place: usize) -> Result<(), BootError> {
-        let now = self.now(place);
-        let node = &mut self.nodes[place];
+    pub fn boot(&mut self, index: usize) -> Result<(), BootError> {
+        let now = self.now(index);
+        let node = &mut self.nodes[index];
         node.boots += 1;
         node.blocked.clear();
         let recovered = testkit::rows(&node.disk).collect();
-        let seed = [place as u8 ^ node.boots; 32];
+        let seed = [index as u8 ^ node.boots; 32];
         let (replica, effects) =
             Replica::boot(node.config.clone(), node.crypto.clone(), node.keys.clone(), recovered, seed, now)?;
         node.replica = Some(replica);
-        self.carry_out(place, effects);
+        self.apply_effects(index, effects);
         self.deliver();
         Ok(())
     }
 
     /// Kills a node's process. Its work in flight is lost.
-    pub fn kill(&mut self, place: usize) {
-        self.nodes[place].replica = None;
-        self.nodes[place].blocked.clear();
+    pub fn kill(&mut self, index: usize) {
+        self.nodes[index].replica = None;
+        self.nodes[index].blocked.clear();
     }
 
     /// Kills a node's process, and starts another.
-    pub fn reboot(&mut self, place: usize) {
-        self.kill(place);
-        self.boot(place).expect("the disk is intact");
+    pub fn reboot(&mut self, index: usize) {
+        self.kill(index);
+        self.boot(index).expect("the disk is intact");
     }
 
     /// The names of the reasons why a node is not ready.
-    pub fn reasons(&self, place: usize) -> Vec<&'static str> {
-        self.nodes[place].view.readiness.reported().map(|(name, _)| *name).collect()
+    pub fn reasons(&self, index: usize) -> Vec<&'static str> {
+        self.nodes[index].view.readiness.reported().map(|(name, _)| *name).collect()
     }
 
     /// The names of a node's alarms.
-    pub fn alarms(&self, place: usize) -> Vec<&'static str> {
-        self.nodes[place].view.readiness.alarms.iter().map(|(name, _)| *name).collect()
+    pub fn alarms(&self, index: usize) -> Vec<&'static str> {
+        self.nodes[index].view.readiness.alarms.iter().map(|(name, _)| *name).collect()
     }
 
     /// Wipes the disk of a stopped node. Only its pins remain, since they are stored beside its identity.
-    pub fn lose_disk(&mut self, place: usize) {
-        self.nodes[place].disk = testkit::after_loss(&self.nodes[place].disk);
+    pub fn lose_disk(&mut self, index: usize) {
+        self.nodes[index].disk = testkit::after_loss(&self.nodes[index].disk);
     }
 
-    pub fn seed_of(&self, place: usize) -> PeerInfo {
-        testkit::peer(&self.nodes[place].keys, &self.nodes[place].config)
+    pub fn peer_info(&self, index: usize) -> PeerInfo {
+        testkit::peer(&self.nodes[index].keys, &self.nodes[index].config)
     }
 
-    pub fn seed_all(&mut self) {
-        for place in 0..self.nodes.len() {
-            for other in (0..self.nodes.len()).filter(|other| *other != place) {
-                let seed = self.seed_of(other);
-                self.ask(place, PinPeer(seed)).expect("it can be pinned");
+    pub fn pin_all(&mut self) {
+        for index in 0..self.nodes.len() {
+            for other in (0..self.nodes.len()).filter(|other| *other != index) {
+                let seed = self.peer_info(other);
+                self.ask(index, PinPeer(seed)).expect("it can be pinned");
             }
         }
     }
 
     /// Asks a question, and runs the cluster until the answer arrives, for at most ten seconds.
-    pub fn ask<Q: Question>(&mut self, place: usize, question: Q) -> Q::Answer {
-        self.try_ask(place, question).expect("the question is decided")
+    pub fn ask<Q: Question>(&mut self, index: usize, question: Q) -> Q::Answer {
+        self.try_ask(index, question).expect("the question is decided")
     }
 
     /// Like `ask`, for a node that may be unavailable.
-    pub fn try_ask<Q: Question>(&mut self, place: usize, question: Q) -> Result<Q::Answer, Unavailable> {
-        let call = self.begin(place, question, None);
+    pub fn try_ask<Q: Question>(&mut self, index: usize, question: Q) -> Result<Q::Answer, Unavailable> {
+        let call = self.begin(index, question, None);
         for _ in 0..10_000 {
             if let Some((answer, _)) = self.answers.remove(&call) {
-                return answer.map(typed::<Q>);
+                return answer.map(downcast_answer::<Q>);
             }
             self.run_ms(1);
         }
@@ -335,41 +337,41 @@ impl Cluster {
     }
 
     /// Asks a question without waiting. The answer appears in `answers` later.
-    pub fn begin<Q: Question>(&mut self, place: usize, question: Q, concern: Option<WriteConcern>) -> CallId {
-        self.begin_as(place, Actor::Operator, question, concern)
+    pub fn begin<Q: Question>(&mut self, index: usize, question: Q, concern: Option<WriteConcern>) -> CallId {
+        self.begin_as(index, Actor::Operator, question, concern)
     }
 
     /// Like `begin`, for an actor other than the operator.
     pub fn begin_as<Q: Question>(
         &mut self,
-        place: usize,
+        index: usize,
         actor: Actor,
         question: Q,
         concern: Option<WriteConcern>,
     ) -> CallId {
-        let call = self.name_call();
-        self.handle(place, Event::Ask { call, actor, question: Box::new(question), concern });
+        let call = self.next_call_id();
+        self.handle(index, Event::Ask { call, actor, question: Box::new(question), concern });
         self.deliver();
         call
     }
 
     /// The gossip counters of a node.
-    pub fn stats(&mut self, place: usize) -> Stats {
-        let call = self.name_call();
-        self.handle(place, Event::Report { call });
+    pub fn stats(&mut self, index: usize) -> Stats {
+        let call = self.next_call_id();
+        self.handle(index, Event::Report { call });
         self.reports.remove(&call).expect("it is told at once")
     }
 
-    fn name_call(&mut self) -> CallId {
+    fn next_call_id(&mut self) -> CallId {
         self.next_call += 1;
         CallId(self.next_call)
     }
 
-    pub fn handle(&mut self, place: usize, event: Event) {
-        let now = self.now(place);
-        if let Some(replica) = self.nodes[place].replica.as_mut() {
+    pub fn handle(&mut self, index: usize, event: Event) {
+        let now = self.now(index);
+        if let Some(replica) = self.nodes[index].replica.as_mut() {
             let effects = replica.handle(now, event);
-            self.carry_out(place, effects);
+            self.apply_effects(index, effects);
         }
     }
 
@@ -385,11 +387,11 @@ impl Cluster {
                 break;
             }
             self.elapsed_ms = next;
-            for place in 0..self.nodes.len() {
-                let due = self.nodes[place].replica.as_ref().is_some_and(|r| r.deadline().0.0 <= next);
+            for index in 0..self.nodes.len() {
+                let due = self.nodes[index].replica.as_ref().is_some_and(|r| r.deadline().0.0 <= next);
                 if due {
-                    self.nodes[place].wakes += 1;
-                    self.handle(place, Event::Tick);
+                    self.nodes[index].wakes += 1;
+                    self.handle(index, Event::Tick);
                 }
             }
             self.deliver();
@@ -402,20 +404,20 @@ impl Cluster {
     }
 
     /// The disk of a node answers again.
-    pub fn unblock(&mut self, place: usize) {
-        self.nodes[place].disk_blocked = false;
-        let blocked = std::mem::take(&mut self.nodes[place].blocked);
+    pub fn unblock(&mut self, index: usize) {
+        self.nodes[index].disk_blocked = false;
+        let blocked = std::mem::take(&mut self.nodes[index].blocked);
         for effect in blocked {
-            self.carry_out_one(place, effect);
+            self.apply_effect(index, effect);
         }
         self.deliver();
     }
 
     /// Delivers a frame to a node as a peer would, and returns the reply.
-    pub fn inject(&mut self, place: usize, bytes: Vec<u8>) -> Result<Vec<u8>, Reject> {
-        let call = self.name_call();
-        let now = self.now(place);
-        let replica = self.nodes[place].replica.as_mut().expect("the node is up");
+    pub fn inject(&mut self, index: usize, bytes: Vec<u8>) -> Result<Vec<u8>, Reject> {
+        let call = self.next_call_id();
+        let now = self.now(index);
+        let replica = self.nodes[index].replica.as_mut().expect("the node is up");
         let effects = replica.handle(now, Event::Frame { call, bytes });
         let mut outcome = None;
         let mut queue: VecDeque<Effect> = effects.into_iter().collect();
@@ -423,44 +425,44 @@ impl Cluster {
             match effect {
                 Effect::Reply { call: replied, outcome: came } if replied == call => outcome = Some(came),
                 Effect::Write { id, batch } => {
-                    testkit::write(&mut self.nodes[place].disk, batch);
-                    let replica = self.nodes[place].replica.as_mut().expect("the node is up");
+                    testkit::write(&mut self.nodes[index].disk, batch);
+                    let replica = self.nodes[index].replica.as_mut().expect("the node is up");
                     queue.extend(replica.handle(now, Event::Written(id)));
                 }
-                other => self.carry_out_one(place, other),
+                other => self.apply_effect(index, other),
             }
         }
         outcome.expect("every frame is answered")
     }
 
-    fn carry_out(&mut self, place: usize, effects: Effects) {
-        self.effects.extend(effects.into_iter().map(|effect| (place, effect)));
+    fn apply_effects(&mut self, index: usize, effects: Effects) {
+        self.effects.extend(effects.into_iter().map(|effect| (index, effect)));
         if std::mem::replace(&mut self.carrying_out, true) {
             return; // Effects are already being carried out; the new ones queue behind them.
         }
-        while let Some((place, effect)) = self.effects.pop_front() {
-            self.carry_out_one(place, effect);
+        while let Some((index, effect)) = self.effects.pop_front() {
+            self.apply_effect(index, effect);
         }
         self.carrying_out = false;
     }
 
-    fn carry_out_one(&mut self, place: usize, effect: Effect) {
+    fn apply_effect(&mut self, index: usize, effect: Effect) {
         match effect {
-            Effect::Write { .. } if self.nodes[place].disk_blocked => self.nodes[place].blocked.push(effect),
+            Effect::Write { .. } if self.nodes[index].disk_blocked => self.nodes[index].blocked.push(effect),
             Effect::Write { id, batch } => {
-                testkit::write(&mut self.nodes[place].disk, batch);
-                self.handle(place, Event::Written(id));
+                testkit::write(&mut self.nodes[index].disk, batch);
+                self.handle(index, Event::Written(id));
             }
-            Effect::Publish(view) => self.nodes[place].view = view,
+            Effect::Publish(view) => self.nodes[index].view = view,
             Effect::Send { exchange, to, endpoint, frame } => {
-                let Some(to) = self.place(to.node) else {
-                    return self.handle(place, Event::Failed { exchange, status: None, reason: None }); // Nobody is there.
+                let Some(to) = self.index_of(to.node) else {
+                    return self.handle(index, Event::Failed { exchange, status: None, reason: None }); // Nobody is there.
                 };
                 if endpoint == Endpoint::WrappingKey && self.withholding.contains(&to) {
                     return;
                 }
-                self.frames.push((place, to, frame.clone()));
-                self.send((place, to), Parcel::Request { from: place, to, exchange, frame });
+                self.frames.push((index, to, frame.clone()));
+                self.send((index, to), NetworkMessage::Request { from: index, to, exchange, frame });
             }
             Effect::Reply { call, outcome } => {
                 if let Some((from, to, exchange)) = self.open.remove(&call) {
@@ -470,7 +472,7 @@ impl Cluster {
                     }
                     let outcome = outcome.map_err(Some);
                     let outcome = if self.cut.contains(&(to, from)) { Err(None) } else { outcome };
-                    self.send((to, from), Parcel::Response { to: from, exchange, outcome });
+                    self.send((to, from), NetworkMessage::Response { to: from, exchange, outcome });
                 }
             }
             Effect::Answer { call, answer, receipt } => {
@@ -480,52 +482,54 @@ impl Cluster {
                 self.reports.insert(call, *stats);
             }
             Effect::Work { call, work } => {
-                self.handle(place, Event::Worked { call, outcome: Some(testkit::work(work)) });
+                self.handle(index, Event::Worked { call, outcome: Some(testkit::work(work)) });
             }
-            Effect::Note(fact) => self.nodes[place].facts.push(fact),
+            Effect::Note(fact) => self.nodes[index].facts.push(fact),
         }
     }
 
-    fn send(&mut self, link: (usize, usize), parcel: Parcel) {
-        let bytes = match &parcel {
-            Parcel::Request { frame, .. } | Parcel::Response { outcome: Ok(frame), .. } => frame.len() as u64,
-            Parcel::Response { .. } => 0,
+    fn send(&mut self, link: (usize, usize), message: NetworkMessage) {
+        let bytes = match &message {
+            NetworkMessage::Request { frame, .. } | NetworkMessage::Response { outcome: Ok(frame), .. } => {
+                frame.len() as u64
+            }
+            NetworkMessage::Response { .. } => 0,
         };
         let mut arrivals = vec![self.elapsed_ms + self.bandwidth.map_or(0, |bandwidth| bytes / bandwidth)];
-        if let Some(weather) = self.weather.as_mut() {
-            if weather.strikes(weather.lost_per_mille) {
+        if let Some(faults) = self.weather.as_mut() {
+            if faults.occurs(faults.lost_per_mille) {
                 return;
             }
-            if matches!(parcel, Parcel::Request { .. }) && weather.strikes(weather.doubled_per_mille) {
+            if matches!(message, NetworkMessage::Request { .. }) && faults.occurs(faults.doubled_per_mille) {
                 arrivals.push(self.elapsed_ms);
             }
-            arrivals.iter_mut().for_each(|at| *at += weather.delay());
+            arrivals.iter_mut().for_each(|at| *at += faults.delay());
         }
         if self.silent.contains(&link) {
             return;
         }
         for at in arrivals {
             self.sent += 1;
-            self.parcels.insert((at, self.sent), parcel.clone());
+            self.parcels.insert((at, self.sent), message.clone());
         }
     }
 
     fn deliver(&mut self) {
-        while let Some(parcel) = self.parcels.first_entry().filter(|first| first.key().0 <= self.elapsed_ms) {
-            match parcel.remove() {
-                Parcel::Request { from, to, exchange, frame } => {
+        while let Some(message) = self.parcels.first_entry().filter(|first| first.key().0 <= self.elapsed_ms) {
+            match message.remove() {
+                NetworkMessage::Request { from, to, exchange, frame } => {
                     if self.cut.contains(&(from, to)) || self.nodes[to].replica.is_none() {
                         self.handle(from, Event::Failed { exchange, status: None, reason: None });
                         continue;
                     }
-                    let call = self.name_call();
+                    let call = self.next_call_id();
                     self.open.insert(call, (from, to, exchange));
                     self.handle(to, Event::Frame { call, bytes: frame });
                 }
-                Parcel::Response { to, exchange, outcome: Ok(bytes) } => {
+                NetworkMessage::Response { to, exchange, outcome: Ok(bytes) } => {
                     self.handle(to, Event::Returned { exchange, bytes });
                 }
-                Parcel::Response { to, exchange, outcome: Err(reason) } => {
+                NetworkMessage::Response { to, exchange, outcome: Err(reason) } => {
                     let status = reason.map(Reject::status);
                     self.handle(to, Event::Failed { exchange, status, reason });
                 }
@@ -534,32 +538,32 @@ impl Cluster {
     }
 
     /// The replica id under which a node currently writes.
-    pub fn replica_id(&self, place: usize) -> ReplicaId {
-        let identity = &self.nodes[place].view.identity;
+    pub fn replica_id(&self, index: usize) -> ReplicaId {
+        let identity = &self.nodes[index].view.identity;
         ReplicaId { node: identity.node, incarnation: identity.incarnation }
     }
 
     /// Gives a node a new configuration, which later incarnations keep.
-    pub fn reconfigure(&mut self, place: usize, config: Config) {
+    pub fn reconfigure(&mut self, index: usize, config: Config) {
         let config = Config {
-            name: self.nodes[place].config.name.clone(),
-            address: self.nodes[place].config.address.clone(),
+            name: self.nodes[index].config.name.clone(),
+            address: self.nodes[index].config.address.clone(),
             ..config
         };
-        self.nodes[place].config = Arc::new(config);
-        let config = self.nodes[place].config.clone();
-        self.handle(place, Event::Reconfigure(config));
+        self.nodes[index].config = Arc::new(config);
+        let config = self.nodes[index].config.clone();
+        self.handle(index, Event::Reconfigure(config));
         self.deliver();
     }
 
     /// Creates a client on this node, and returns its id.
-    pub fn create_client(&mut self, place: usize) -> String {
-        let Created { id, .. } = self.ask(place, CreateClient(shop())).expect("a good client");
+    pub fn create_client(&mut self, index: usize) -> String {
+        let NewClientCredentials { id, .. } = self.ask(index, CreateClient(shop())).expect("a good client");
         id
     }
 
-    pub fn define(&mut self, place: usize, name: &str) {
-        self.ask(place, scope(name)).expect("a good scope");
+    pub fn define_scope(&mut self, index: usize, name: &str) {
+        self.ask(index, scope(name)).expect("a good scope");
     }
 
     /// Asserts that all nodes have the same state, and that it is consistent.
@@ -583,16 +587,16 @@ impl Cluster {
         }
     }
 
-    fn place(&self, node: NodeId) -> Option<usize> {
+    fn index_of(&self, node: NodeId) -> Option<usize> {
         let bears = |known: &Node| known.keys.node() == node && known.replica.is_some();
         let first = |known: &Node| known.keys.node() == node;
         self.nodes.iter().position(bears).or_else(|| self.nodes.iter().position(first))
     }
 
-    /// Cuts, or mends, both directions between two nodes.
-    pub fn split(&mut self, one: usize, other: usize, apart: bool) {
+    /// Cuts or restores the link between two nodes, in both directions.
+    pub fn split(&mut self, one: usize, other: usize, is_cut: bool) {
         for link in [(one, other), (other, one)] {
-            if apart {
+            if is_cut {
                 self.cut.insert(link);
             } else {
                 self.cut.remove(&link);

@@ -7,7 +7,7 @@ use symbolon_core::envelope::{Packet, Purpose, seal};
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::wire::mark::Mark;
-use symbolon_core::wire::message::{self, Body, Message, Part};
+use symbolon_core::wire::message::{self, Body, DeltaPart, Message};
 
 use super::cluster::{Cluster, Disk};
 
@@ -19,8 +19,8 @@ pub fn cluster_id(name: &str) -> [u8; 16] {
 }
 
 impl Cluster {
-    pub fn fingerprint(&self, place: usize) -> Fingerprint {
-        let node = &self.nodes[place];
+    pub fn fingerprint(&self, index: usize) -> Fingerprint {
+        let node = &self.nodes[index];
         let view = &node.view;
         (view.cells.root(), view.cells.vector().clone(), view.entries.len(), view.nodes.len(), node.disk.clone())
     }
@@ -65,28 +65,28 @@ impl Cluster {
     }
 
     /// Sends a message to a node in another node's name, and returns whether it was accepted.
-    pub fn say(&mut self, from: usize, to: usize, message: Message) -> Result<(), Reject> {
+    pub fn send_as(&mut self, from: usize, to: usize, message: Message) -> Result<(), Reject> {
         let packet = self.packet(from, to, message::encode(&Body::Message(Box::new(message))));
         let frame = self.frame(from, to, &packet);
         self.inject(to, frame).map(|_| ())
     }
 
     /// A node's signed mark that its own writes reach `seq`.
-    pub fn mark(&self, place: usize, seq: u64) -> Mark {
-        let node = &self.nodes[place];
+    pub fn mark(&self, index: usize, seq: u64) -> Mark {
+        let node = &self.nodes[index];
         let scalar = Secret32::new(node.keys.to_bytes()[..32].try_into().expect("the scalar comes first"));
         let key = node.crypto.ecdsa.signing_key(&scalar).expect("an identity holds a valid scalar");
-        Mark::sign(&*key, &cluster_id("test"), self.replica_id(place), seq)
+        Mark::sign(&*key, &cluster_id("test"), self.replica_id(index), seq)
     }
 
-    pub fn rejects(&mut self, place: usize, by: usize, reason: Reject) -> (u64, u64) {
-        let stats = self.stats(place);
+    pub fn rejects(&mut self, index: usize, by: usize, reason: Reject) -> (u64, u64) {
+        let stats = self.stats(index);
         let of = |rejects: &std::collections::BTreeMap<Reject, u64>| rejects.get(&reason).copied().unwrap_or(0);
         let peer = stats.peers.get(&self.nodes[by].keys.node());
         (of(&stats.rejects), peer.map_or(0, |peer| of(&peer.rejects)))
     }
 }
 
-pub fn part(index: u32, last: bool, marks: Vec<Mark>) -> Part {
-    Part { index, last, full: false, floor: Vec::new(), marks, cells: Vec::new() }
+pub fn part(index: u32, last: bool, marks: Vec<Mark>) -> DeltaPart {
+    DeltaPart { index, last, full: false, floor: Vec::new(), marks, cells: Vec::new() }
 }

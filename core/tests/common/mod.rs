@@ -1,4 +1,4 @@
-//! Fixtures that tests of several families share.
+//! Fixtures shared by the integration tests.
 
 pub mod cluster;
 pub mod envelope;

@@ -1,11 +1,11 @@
-//! Proves that a test notices when a rule is left out.
+//! Checks that a test detects a mutant.
 
 use std::panic::{UnwindSafe, catch_unwind};
 
 use symbolon_core::mutants::{Mutant, plant};
 
-/// Runs a test without this rule. It has to fail.
-pub fn notices(rule: Mutant, test: impl FnOnce() + UnwindSafe) {
+/// Runs a test with this mutant enabled, and asserts that it fails.
+pub fn assert_catches(rule: Mutant, test: impl FnOnce() + UnwindSafe) {
     plant(Some(rule));
     let outcome = catch_unwind(test);
     plant(None);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use symbolon_core::ask::{Holders, WriteConcern};
+use symbolon_core::request::{RequiredAcks, WriteConcern};
 
 use super::cluster::{Cluster, scope};
 
@@ -14,7 +14,7 @@ pub fn first_stall() -> Option<u64> {
         cluster.run_ms(3_000);
         cluster.begin(1, scope("theirs"), None);
         cluster.run_ms(*apart_ms);
-        let concern = WriteConcern { holders: Holders::All, within: Duration::from_secs(5) };
+        let concern = WriteConcern { holders: RequiredAcks::All, within: Duration::from_secs(5) };
         let call = cluster.begin(0, scope("ours"), Some(concern));
         cluster.run_ms(100);
         !cluster.answers.remove(&call).is_some_and(|(_, receipt)| receipt.concern_met)

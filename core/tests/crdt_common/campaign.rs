@@ -1,17 +1,17 @@
-//! Random histories of a small cluster, checked by an oracle. They have interleaved and broken transfers, dropped
-//! cells, crashes, disks that are lost or restored from a backup, and members that are away. A planted mistake must
-//! be found by the oracle.
+//! Generates random histories of a small cluster and checks them against an oracle. They include interleaved and
+//! aborted transfers, dropped cells, crashes, lost or restored disks, and offline members. The oracle must detect
+//! every injected bug.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::crdt::{Cell, Cut, CutPart, Delta, Dot, HybridClock, Loading, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Cell, Cut, CutPart, Delta, Dot, HybridClock, ReplicaId, StoreLoader, VersionVector};
 use symbolon_core::time::Wall;
 
-use super::{Dice, Key, Store, Value, live, replica};
+use super::{Key, Store, TestRng, Value, live, replica};
 
 /// A rule that is left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mistake {
+pub enum InjectedBug {
     /// A peer below the GC floor gets all cells, but does not drop those that the sender no longer has.
     NoFullSync,
     /// The receiver takes the version vector with the first part.
@@ -34,7 +34,7 @@ pub enum Mistake {
 
 /// The way in which a history failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wrong {
+pub enum Violation {
     Refused(symbolon_core::crdt::DeltaFault),
     LiveDiffers,
     VectorsDiffer,
@@ -45,17 +45,17 @@ pub enum Wrong {
 
 /// The size of one history.
 #[derive(Clone, Copy, Debug)]
-pub struct Shape {
+pub struct HistorySize {
     pub seed: u64,
     pub steps: usize,
     pub nodes: usize,
     pub keys: usize,
 }
 
-impl Shape {
-    pub fn of(seed: u64) -> Shape {
+impl HistorySize {
+    pub fn of(seed: u64) -> HistorySize {
         let draw = seed as usize;
-        Shape { seed, steps: 50 + draw % 150, nodes: 2 + draw % 4, keys: 1 + draw % 3 }
+        HistorySize { seed, steps: 50 + draw % 150, nodes: 2 + draw % 4, keys: 1 + draw % 3 }
     }
 }
 
@@ -84,9 +84,9 @@ struct Transfer {
 }
 
 struct World {
-    shape: Shape,
-    mistake: Option<Mistake>,
-    dice: Dice,
+    shape: HistorySize,
+    mistake: Option<InjectedBug>,
+    dice: TestRng,
     members: Vec<Member>,
     log: BTreeMap<Dot, Entry>,
     away: BTreeSet<usize>,
@@ -97,10 +97,10 @@ struct World {
 }
 
 /// Plays one history to its end. Returns `None` if the oracle finds no error.
-pub fn run(shape: Shape, mistake: Option<Mistake>) -> Option<Wrong> {
+pub fn run(shape: HistorySize, mistake: Option<InjectedBug>) -> Option<Violation> {
     #[cfg(feature = "mutants")]
     symbolon_core::mutants::plant(match mistake {
-        Some(Mistake::Planted(bug)) => Some(bug),
+        Some(InjectedBug::Planted(bug)) => Some(bug),
         _ => None,
     });
     let mut world = World::new(shape, mistake);
@@ -119,15 +119,15 @@ impl Member {
         Member { id: replica(node as u8, incarnation), store, clock, acknowledged, truth }
     }
 
-    fn boot(&mut self, incarnation: u64, mistake: Option<Mistake>) {
+    fn boot(&mut self, incarnation: u64, bug: Option<InjectedBug>) {
         self.acknowledged.clear();
-        if mistake != Some(Mistake::IncarnationKept) {
+        if bug != Some(InjectedBug::IncarnationKept) {
             self.id.incarnation.0 = incarnation;
         }
     }
 
-    fn write(&mut self, key: Key, value: Option<Value>, now: Wall, mistake: Option<Mistake>) -> Option<(Dot, Entry)> {
-        if mistake == Some(Mistake::ShallowContext) {
+    fn write(&mut self, key: Key, value: Option<Value>, now: Wall, bug: Option<InjectedBug>) -> Option<(Dot, Entry)> {
+        if bug == Some(InjectedBug::ShallowContext) {
             self.forget_context(key);
         }
         let cell = self.store.get(&key);
@@ -152,16 +152,16 @@ impl Member {
             Some((*at, cell))
         });
         let (vector, floor) = (self.store.vector().clone(), self.store.floor().clone());
-        self.store = cells.collect::<Loading<_, _>>().finish(vector, floor).expect("no context grew");
+        self.store = cells.collect::<StoreLoader<_, _>>().finish(vector, floor).expect("no context grew");
     }
 }
 
 impl World {
-    fn new(shape: Shape, mistake: Option<Mistake>) -> World {
+    fn new(shape: HistorySize, bug: Option<InjectedBug>) -> World {
         World {
             shape,
-            mistake,
-            dice: Dice::new(shape.seed),
+            mistake: bug,
+            dice: TestRng::new(shape.seed),
             members: (0..shape.nodes).map(|node| Member::new(node, 1)).collect(),
             log: BTreeMap::new(),
             away: BTreeSet::new(),
@@ -172,7 +172,7 @@ impl World {
         }
     }
 
-    fn step(&mut self, at: u64) -> Result<(), Wrong> {
+    fn step(&mut self, at: u64) -> Result<(), Violation> {
         let who = self.dice.below(self.shape.nodes);
         match self.dice.percent() {
             0..28 => self.write(who, Some(Value(at)), at),
@@ -189,7 +189,7 @@ impl World {
                 self.backups.insert(who, self.members[who].clone());
             }
             96..98 => self.reboot(who, None),
-            _ => self.wound(who),
+            _ => self.damage_disk(who),
         }
         Ok(())
     }
@@ -214,7 +214,7 @@ impl World {
         Transfer { from, to, cut, staged: Vec::new(), truth: self.members[from].truth.clone() }
     }
 
-    fn move_transfer(&mut self) -> Result<(), Wrong> {
+    fn move_transfer(&mut self) -> Result<(), Violation> {
         if self.transfers.is_empty() {
             return Ok(());
         }
@@ -228,24 +228,24 @@ impl World {
     }
 
     /// Delivers one part, which is staged. The last one merges them all, and both sides learn each other's vector.
-    fn deliver(&mut self, transfer: &mut Transfer) -> Result<bool, Wrong> {
+    fn deliver(&mut self, transfer: &mut Transfer) -> Result<bool, Violation> {
         let most = 1 + self.dice.below(2);
         let mut part = transfer.cut.next_part(most, |_, _| 1, 2).expect("a transfer ends with its last part");
         if self.dice.percent() < 10 {
             let again = transfer.cut.part(part.index);
             assert_eq!(again, Some(part.clone()), "a lost part is produced again unchanged");
         }
-        if self.mistake == Some(Mistake::MovingView) {
+        if self.mistake == Some(InjectedBug::MovingView) {
             let now = &self.members[transfer.from].store;
             part.cells = part.cells.iter().filter_map(|(key, _)| Some((*key, now.get(key)?.clone()))).collect();
         }
         let last = part.last;
-        if self.mistake == Some(Mistake::VectorCommitsEarly) && part.index == 0 {
+        if self.mistake == Some(InjectedBug::VectorCommitsEarly) && part.index == 0 {
             let vector = transfer.cut.vector().clone();
             self.merge(transfer.to, Delta { cells: Vec::new(), vector, floor: VersionVector::new(), full: false })?;
         }
         #[cfg(feature = "mutants")]
-        if self.mistake == Some(Mistake::PartsAsTheyCome) {
+        if self.mistake == Some(InjectedBug::PartsAsTheyCome) {
             self.apply_at_once(transfer, &mut part)?;
         }
         transfer.staged.push(part);
@@ -255,11 +255,11 @@ impl World {
         Ok(last)
     }
 
-    fn finish(&mut self, transfer: &mut Transfer) -> Result<(), Wrong> {
+    fn finish(&mut self, transfer: &mut Transfer) -> Result<(), Violation> {
         let cut = &transfer.cut;
-        let late = self.mistake == Some(Mistake::LateVector);
+        let late = self.mistake == Some(InjectedBug::LateVector);
         let vector = if late { self.members[transfer.from].store.vector() } else { cut.vector() }.clone();
-        let full = cut.is_full() && self.mistake != Some(Mistake::NoFullSync);
+        let full = cut.is_full() && self.mistake != Some(InjectedBug::NoFullSync);
         assert!(
             self.members[transfer.to].store.vector().covers(cut.base()) || self.mistake.is_some(),
             "a transfer does not outlive the boot of its receiver"
@@ -267,16 +267,16 @@ impl World {
         let cells = transfer.staged.drain(..).flat_map(|part| part.cells).collect();
         self.merge(transfer.to, Delta { cells, vector, floor: cut.floor().clone(), full })?;
         self.members[transfer.to].truth.extend(&transfer.truth);
-        self.hear(transfer.from, transfer.to);
-        self.hear(transfer.to, transfer.from);
+        self.learn_vector(transfer.from, transfer.to);
+        self.learn_vector(transfer.to, transfer.from);
         Ok(())
     }
 
-    fn merge(&mut self, to: usize, delta: Delta<Key, Value>) -> Result<(), Wrong> {
+    fn merge(&mut self, to: usize, delta: Delta<Key, Value>) -> Result<(), Violation> {
         let member = &mut self.members[to];
         delta.cells.iter().for_each(|(_, cell)| member.clock.observe(cell.touched()));
         let before = live(&member.store);
-        let changes = member.store.merge(delta).map_err(Wrong::Refused)?;
+        let changes = member.store.merge(delta).map_err(Violation::Refused)?;
         if self.mistake.is_none() {
             let after = live(&member.store);
             let born = after.keys().filter(|key| !before.contains_key(key));
@@ -287,7 +287,7 @@ impl World {
         Ok(())
     }
 
-    fn hear(&mut self, who: usize, from: usize) {
+    fn learn_vector(&mut self, who: usize, from: usize) {
         let vector = self.members[from].store.vector().clone();
         self.members[who].acknowledged.insert(from, vector);
     }
@@ -314,7 +314,7 @@ impl World {
     }
 
     /// A member loses its disk, or gets an older one from a backup.
-    fn wound(&mut self, who: usize) {
+    fn damage_disk(&mut self, who: usize) {
         if self.wounds == 3 {
             return;
         }
@@ -325,7 +325,7 @@ impl World {
     }
 
     /// All members exchange deltas until nothing changes any more. Then the oracle compares them.
-    fn settle(&mut self) -> Result<(), Wrong> {
+    fn settle(&mut self) -> Result<(), Violation> {
         self.transfers.clear();
         for _ in 0..8 {
             let before: Vec<_> = self.members.iter().map(|member| member.store.vector().clone()).collect();
@@ -342,18 +342,18 @@ impl World {
         self.verdict()
     }
 
-    fn verdict(&self) -> Result<(), Wrong> {
+    fn verdict(&self) -> Result<(), Violation> {
         let first = &self.members[0].store;
         let got = live(first);
         for member in &self.members {
             if live(&member.store) != got {
-                return Err(Wrong::LiveDiffers);
+                return Err(Violation::LiveDiffers);
             }
             if member.store.vector() != first.vector() {
-                return Err(Wrong::VectorsDiffer);
+                return Err(Violation::VectorsDiffer);
             }
             if member.store.root() != first.root() || member.store.buckets() != first.buckets() {
-                return Err(Wrong::DigestsDiffer);
+                return Err(Violation::DigestsDiffer);
             }
             if self.mistake.is_none() {
                 member.store.assert_sound();
@@ -373,16 +373,16 @@ impl World {
             got.iter().flat_map(|(key, siblings)| siblings.keys().map(|dot| (*key, *dot))).collect();
         let came_back: BTreeSet<Dot> = got.iter().map(|(_, dot)| *dot).filter(|dot| dead.contains(dot)).collect();
         if !came_back.is_empty() {
-            return Err(Wrong::CameBack(came_back));
+            return Err(Violation::CameBack(came_back));
         }
         let owed = survived.difference(&dead).filter(|dot| self.log[dot].value.is_some());
         let lost: BTreeSet<Dot> = owed.filter(|dot| !got.contains(&(self.log[dot].key, **dot))).copied().collect();
-        if lost.is_empty() { Ok(()) } else { Err(Wrong::Lost(lost)) }
+        if lost.is_empty() { Ok(()) } else { Err(Violation::Lost(lost)) }
     }
 
     /// Merges the cells of one part at once, and leaves the version vector to the last one.
     #[cfg(feature = "mutants")]
-    fn apply_at_once(&mut self, transfer: &Transfer, part: &mut CutPart<Key, Value>) -> Result<(), Wrong> {
+    fn apply_at_once(&mut self, transfer: &Transfer, part: &mut CutPart<Key, Value>) -> Result<(), Violation> {
         use symbolon_core::mutants::{Mutant, beside};
         let cut = &transfer.cut;
         let (vector, floor) = (cut.vector().clone(), cut.floor().clone());

@@ -46,7 +46,7 @@ pub fn sync(from: &Store, to: &mut Store) {
 }
 
 /// The whole state of a store, as a full sync sends it.
-pub fn whole(store: &Store) -> Delta<Key, Value> {
+pub fn full_delta(store: &Store) -> Delta<Key, Value> {
     Delta {
         cells: store.iter().map(|(key, cell)| (*key, cell.clone())).collect(),
         vector: store.vector().clone(),
@@ -60,11 +60,11 @@ pub fn hlc(at: u64) -> Hlc {
 }
 
 /// The only source of randomness in a test, started from one seed.
-pub struct Dice(ChaCha8Rng);
+pub struct TestRng(ChaCha8Rng);
 
-impl Dice {
-    pub fn new(seed: u64) -> Dice {
-        Dice(ChaCha8Rng::seed_from_u64(seed))
+impl TestRng {
+    pub fn new(seed: u64) -> TestRng {
+        TestRng(ChaCha8Rng::seed_from_u64(seed))
     }
 
     pub fn below(&mut self, bound: usize) -> usize {

@@ -1,14 +1,14 @@
-//! A fixture for the authorization code flow: an app, and a person who is signed in.
+//! A fixture for the authorization code flow, with an app and a signed-in user.
 
 use std::sync::Arc;
 
 use serde_json::Value as Json;
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::login::{OpenSession, Session, session};
 use symbolon_core::oauth::{
-    Allow, Authorization, Authorize, BearerError, ClientCertificate, Form, IssueToken, Issued, KeyProof, OAuthError,
-    Presentation, Revoke, TokenReply, UserInfo, UserInfoReply, challenge,
+    Authorization, Authorize, BearerError, ClientCertificate, ClientRequest, DpopProof, Form, GrantConsent,
+    GrantedTokens, IssueToken, OAuthError, Revoke, TokenReply, UserInfo, UserInfoReply, challenge,
 };
+use symbolon_core::request::{Change, Context, Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, Profile, Sub};
 use symbolon_core::testkit;
 use symbolon_core::time::Wall;
@@ -50,9 +50,9 @@ impl Flow {
 
     /// The cookie of eva, who authenticated in these ways.
     pub fn sign_in_by(world: &World, amr: &[&str]) -> String {
-        let known = Known::default();
+        let known = WorkResults::default();
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-        session::seal(&on, "eva", EVA, amr).expect("there is a wrapping key").0.to_string()
+        session::issue(&on, "eva", EVA, amr).expect("there is a wrapping key").0.to_string()
     }
 
     pub fn query(&self, more: &str) -> String {
@@ -78,14 +78,14 @@ impl Flow {
     }
 
     /// Decides a question again, with the result of the work that it asked for.
-    fn decide_after<Q: Question>(&self, question: &Q, worked: Worked) -> Outcome<Q::Answer> {
-        let (known, now) = (Known::from(vec![worked]), self.world.reading());
+    fn decide_after<Q: Question>(&self, question: &Q, worked: WorkResult) -> Outcome<Q::Answer> {
+        let (known, now) = (WorkResults::from(vec![worked]), self.world.reading());
         question.decide(&Context { state: &self.world.view, known: &known, now, crypto: &self.world.crypto })
     }
 
     /// The parameters with which the browser comes back to the app.
     #[track_caller]
-    pub fn back(&self, query: &str, is_signed_in: bool) -> Vec<(String, String)> {
+    pub fn redirect_params(&self, query: &str, is_signed_in: bool) -> Vec<(String, String)> {
         let Authorization::Back(address) = self.authorize(query, is_signed_in) else { panic!("it stays here") };
         let (to, query) = address.split_once('?').expect("a query");
         assert_eq!(to, APP);
@@ -93,7 +93,7 @@ impl Flow {
     }
 
     pub fn code(&self) -> String {
-        let back = self.back(&self.query(""), true);
+        let back = self.redirect_params(&self.query(""), true);
         assert_eq!(back[1..], [("state".to_owned(), "s 1".to_owned()), ("iss".to_owned(), ISSUER.to_owned())]);
         assert_eq!(back[0].0, "code");
         back[0].1.clone()
@@ -107,10 +107,10 @@ impl Flow {
     pub fn redeem_as(&mut self, who: &str, code: &str, form: &str) -> Result<TokenReply, &'static str> {
         let form = format!("grant_type=authorization_code&code={code}&{form}");
         let answer = self.issue(&IssueToken(present(who, &form)))?;
-        answer.map(Issued::sign).map_err(|error| error.error)
+        answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
-    pub fn carry_out(&mut self, changes: Vec<Change>) {
+    pub fn apply(&mut self, changes: Vec<Change>) {
         for change in changes {
             let Change::Enter { entry, value, expiry, .. } = change else { panic!("{change:?}") };
             self.world.view.entries.insert(expiry, entry, value);
@@ -121,25 +121,25 @@ impl Flow {
         let question = IssueToken(present(who, &format!("grant_type=refresh_token&refresh_token={token}{more}")));
         let Outcome::Done { answer, changes } = self.world.decide(&question) else { return Err("missing") };
         assert!(changes.is_empty(), "a refresh leaves nothing behind");
-        answer.map(Issued::sign).map_err(|error| error.error)
+        answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     /// Decides a token request, and again if a majority must acknowledge it first. Here the majority does so at once.
-    fn issue(&mut self, question: &IssueToken) -> Result<Result<Issued, OAuthError>, &'static str> {
+    fn issue(&mut self, question: &IssueToken) -> Result<Result<GrantedTokens, OAuthError>, &'static str> {
         let mut outcome = self.world.decide(question);
         if let Outcome::Work(Work::Settle(changes)) = outcome {
-            self.carry_out(changes);
-            outcome = self.decide_after(question, Worked::Settled(true));
+            self.apply(changes);
+            outcome = self.decide_after(question, WorkResult::Settled(true));
         }
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
-        self.carry_out(changes);
+        self.apply(changes);
         Ok(answer)
     }
 
     /// Asks for a token, perhaps with a proof of possession, and applies the resulting changes.
     pub fn token_with(&mut self, who: &str, form: &str, proof: Option<String>) -> Result<TokenReply, &'static str> {
-        let answer = self.issue(&IssueToken(present(who, form).with_proof(proof.map(KeyProof::new))))?;
-        answer.map(Issued::sign).map_err(|error| error.error)
+        let answer = self.issue(&IssueToken(present(who, form).with_proof(proof.map(DpopProof::new))))?;
+        answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     /// Requests a token over a connection with this client certificate.
@@ -149,13 +149,13 @@ impl Flow {
         form: &str,
     ) -> Result<TokenReply, &'static str> {
         let answer = self.issue(&IssueToken(present("", form).with_certificate(certificate.cloned())))?;
-        answer.map(Issued::sign).map_err(|error| error.error)
+        answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     /// A code for an app that needs eva's consent.
     pub fn allowed_code(&mut self, query: &str) -> String {
         let Authorization::Consent(asking) = self.authorize(query, true) else { panic!("she is not asked") };
-        let allow = Allow { request: asking.request, cookie: self.cookie.clone().into() };
+        let allow = GrantConsent { request: asking.request, cookie: self.cookie.clone().into() };
         let Outcome::Done { answer: Some(query), .. } = self.world.decide(&allow) else { panic!("she saw the page") };
         let Authorization::Back(address) = self.authorize(&query, true) else { panic!("it stays here") };
         let query = address.split_once('?').expect("a query").1;
@@ -174,7 +174,7 @@ impl Flow {
 
     /// Userinfo for a token that is bound to a key.
     pub fn userinfo_by(&self, token: &str, proof: &str) -> Result<(), BearerError> {
-        let question = UserInfo::by_dpop(token.to_owned(), "GET", Some(KeyProof::new(proof)));
+        let question = UserInfo::by_dpop(token.to_owned(), "GET", Some(DpopProof::new(proof)));
         match self.world.decide(&question) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(drop),
             Outcome::Work(_) => panic!("there is no work"),
@@ -184,7 +184,7 @@ impl Flow {
     pub fn revoke(&mut self, who: &str, token: &str) -> Result<(), &'static str> {
         let question = Revoke::new(present(who, &format!("token={token}")));
         let Outcome::Done { answer, changes } = self.world.decide(&question) else { return Err("missing") };
-        self.carry_out(changes);
+        self.apply(changes);
         answer.map_err(|error| error.error)
     }
 
@@ -199,8 +199,8 @@ impl Flow {
     }
 }
 
-pub fn present(who: &str, form: &str) -> Presentation {
-    Presentation::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
+pub fn present(who: &str, form: &str) -> ClientRequest {
+    ClientRequest::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
 }
 
 pub fn later(seconds: u64) -> Wall {

@@ -11,7 +11,7 @@ use symbolon_core::crypto::SigningKey;
 
 use super::{ISSUER, World, soft_crypto};
 
-/// A key of somebody else.
+/// A signing key that belongs to a client or an external issuer.
 pub struct ForeignSigner {
     key: Arc<dyn SigningKey>,
     names: AtomicU64,
@@ -33,7 +33,7 @@ impl ForeignSigner {
     }
 
     /// A `jti` that was never used.
-    pub fn name(&self) -> String {
+    pub fn fresh_jti(&self) -> String {
         format!("name-{}", self.names.fetch_add(1, Ordering::Relaxed))
     }
 
@@ -51,24 +51,24 @@ impl ForeignSigner {
     pub fn assertion(&self, world: &World, client: &str, other: Json) -> String {
         let now = world.now.seconds();
         let claims = json!({
-            "iss": client, "sub": client, "aud": ISSUER, "jti": self.name(), "iat": now, "exp": now + 60,
+            "iss": client, "sub": client, "aud": ISSUER, "jti": self.fresh_jti(), "iat": now, "exp": now + 60,
         });
-        self.sign(&json!({ "alg": "ES256" }), &changed(claims, other))
+        self.sign(&json!({ "alg": "ES256" }), &with_overrides(claims, other))
     }
 
     /// A proof of possession for a request, with these claims in the place of the right ones.
     pub fn proof(&self, world: &World, (method, path): (&str, &str), token: Option<&str>, other: Json) -> String {
         let hash = |token: &str| URL_SAFE_NO_PAD.encode(Sha256::digest(token));
         let claims = json!({
-            "htm": method, "htu": format!("{ISSUER}{path}"), "jti": self.name(), "iat": world.now.seconds(),
+            "htm": method, "htu": format!("{ISSUER}{path}"), "jti": self.fresh_jti(), "iat": world.now.seconds(),
             "ath": token.map(hash),
         });
-        self.sign(&json!({ "alg": "ES256", "typ": "dpop+jwt", "jwk": self.jwk() }), &changed(claims, other))
+        self.sign(&json!({ "alg": "ES256", "typ": "dpop+jwt", "jwk": self.jwk() }), &with_overrides(claims, other))
     }
 }
 
 /// Overrides fields of `json` with those of `other`; `null` removes a field.
-fn changed(mut json: Json, other: Json) -> Json {
+fn with_overrides(mut json: Json, other: Json) -> Json {
     let (Json::Object(own), Json::Object(other)) = (&mut json, other) else { panic!("two objects") };
     own.extend(other);
     own.retain(|_, value| !value.is_null());

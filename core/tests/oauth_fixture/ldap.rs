@@ -1,7 +1,7 @@
 //! The LDAP app `mail`, with the users eva and jan in the group staff.
 
 use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn};
-use symbolon_core::ask::Outcome;
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{Client, ClientAuthMethod, Group, Membership, Profile, Sub};
 
 use super::{SECRET, World, client};

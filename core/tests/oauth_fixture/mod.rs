@@ -13,15 +13,16 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use imbl::OrdMap;
 use serde_json::Value as Json;
 use sha2::{Digest, Sha256};
-use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId};
 use symbolon_core::crypto::{Crypto, JwsAlgorithm, soft};
 use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::oauth::*;
+use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{
-    CellId, Client, ClientAuthMethod, ClientSecret, Collection, DataKey, EntryId, Identity, KeyStage, Member,
-    PublishedKey, Readiness, Scope, TokenKey, Value, View, WrappingKey, WrappingKeyId, WrappingKeys, status,
+    CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, DataKey, EntryId, Identity,
+    KeyStage, PublishedKey, Readiness, Scope, TokenKey, Value, View, WrappingKey, WrappingKeyId, WrappingKeys,
+    status,
 };
 use symbolon_core::time::{Now, Tick, Wall};
 use zeroize::Zeroizing;
@@ -30,12 +31,12 @@ pub const ISSUER: &str = "https://id.example";
 pub const NOW: Wall = Wall(1_800_000_000_000);
 pub const SECRET: &str = "s3cret-s3cret-s3cret-s3cret-s3cret-s3cret-1";
 
-/// What came of a request.
+/// The result of a request.
 #[derive(Debug, PartialEq)]
 pub enum Verdict<T> {
     Done(T),
     Refused(OAuthError),
-    /// The thing that peers are asked for first, and the answer if none has it.
+    /// The data to look up at peers, and the response if none has it.
     Missing(DataKey, Result<T, OAuthError>),
 }
 
@@ -146,7 +147,7 @@ impl World {
         ReplicaId { node: self.view.identity.node, incarnation: self.view.identity.incarnation }
     }
 
-    pub fn put<T: Member>(&mut self, id: &str, value: &T) {
+    pub fn put<T: CollectionValue>(&mut self, id: &str, value: &T) {
         self.put_value(T::COLLECTION, id, Value::of(value).expect("within its bounds"));
     }
 
@@ -159,7 +160,7 @@ impl World {
         self.view.note_settings(&cell);
     }
 
-    pub fn remove<T: Member>(&mut self, id: &str) {
+    pub fn remove<T: CollectionValue>(&mut self, id: &str) {
         self.writes += 1;
         let hlc = Hlc::at(Wall(NOW.0 + self.writes));
         self.view.cells.remove(self.writer(), &CellId::of::<T>(id), hlc).expect("it was there");
@@ -221,9 +222,12 @@ impl World {
 
     /// The error for a token request after the key set at `url` was fetched with this result.
     pub fn refusal_with_keys(&self, form: &str, url: &str, keys: Option<&str>) -> symbolon_core::oauth::OAuthError {
-        let fetched =
-            symbolon_core::ask::Worked::Fetched { address: url.into(), text: keys.map(Arc::from), is_fresh: true };
-        let known = Known::from(vec![fetched]);
+        let fetched = symbolon_core::request::WorkResult::Fetched {
+            address: url.into(),
+            text: keys.map(Arc::from),
+            is_fresh: true,
+        };
+        let known = WorkResults::from(vec![fetched]);
         let on = Context { state: &self.view, known: &known, now: self.reading(), crypto: &self.crypto };
         match IssueToken(flow::present("", form)).decide(&on) {
             Outcome::Missing(_, Err(error)) => error,
@@ -233,12 +237,12 @@ impl World {
 
     /// Decides a question on the view as it is.
     pub fn decide<Q: Question>(&self, question: &Q) -> Outcome<Q::Answer> {
-        let known = Known::default();
+        let known = WorkResults::default();
         question.decide(&Context { state: &self.view, known: &known, now: self.reading(), crypto: &self.crypto })
     }
 
     pub fn token(&self, authorization: Option<&str>, body: &str) -> Verdict<TokenReply> {
-        self.asked(authorization, body, IssueToken, Issued::sign).0
+        self.asked(authorization, body, IssueToken, GrantedTokens::sign).0
     }
 
     /// Reads both clocks, which have advanced equally since the view was published.
@@ -283,14 +287,14 @@ impl World {
         &self,
         authorization: Option<&str>,
         body: &str,
-        question: impl FnOnce(Presentation) -> Q,
+        question: impl FnOnce(ClientRequest) -> Q,
         form: impl Fn(A) -> T,
     ) -> (Verdict<T>, Vec<Change>) {
         let parsed = match Form::parse(body.as_bytes()) {
             Ok(parsed) => parsed,
             Err(error) => return (Verdict::Refused(error), Vec::new()),
         };
-        let question = question(Presentation::new(authorization, parsed));
+        let question = question(ClientRequest::new(authorization, parsed));
         Verdict::of(self.decide(&question).map(|answer| answer.map(form)))
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use symbolon_core::admin::*;
 use symbolon_core::apps::forward_auth::{Check, CheckResult};
 use symbolon_core::apps::ldap::{Bind, ConfirmBind, Dn, LdapResult};
-use symbolon_core::ask::{Actor, Refusal};
 use symbolon_core::login::*;
 use symbolon_core::oauth::*;
 use symbolon_core::replica::IdentityKeys;
+use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::Activity;
 use symbolon_core::testkit;
 use zeroize::Zeroizing;
@@ -59,7 +59,10 @@ pub fn trusted_browser(fixture: &mut Fixture) -> Presenter {
     Box::new(move |node| {
         let ticket = node.ask(DemandSecondFactor { session: node.session().session, is_permitted: false });
         let proof = FactorProof::TrustedBrowser(cookie.clone());
-        response(ticket.and_then(|Ticket(ticket)| node.ask(ShowSecondFactor { ticket, proof })), LoginFault::NotReady)
+        response(
+            ticket.and_then(|Ticket(ticket)| node.ask(VerifySecondFactor { ticket, proof })),
+            LoginFault::NotReady,
+        )
     })
 }
 
@@ -163,7 +166,7 @@ pub fn node_invitation(fixture: &mut Fixture, creator: Actor) -> Presenter {
     let crypto = fixture.probe(0).crypto;
     let (key, newcomer) = (fixture.must(OnBehalfOf(creator, Invite)).key(&crypto), IdentityKeys::generate(&crypto));
     let node = testkit::peer(&newcomer, &config("newcomer"));
-    let (by_invitation, by_newcomer) = (key.sign(&joining(&node)), newcomer.signer().sign(&joining(&node)));
+    let (by_invitation, by_newcomer) = (key.sign(&join_message(&node)), newcomer.signer().sign(&join_message(&node)));
     let join = Join { node, invitation: key.public(), by_invitation, by_newcomer };
     Box::new(move |node| response(node.ask(join.clone()), Refusal::Unavailable))
 }

@@ -3,8 +3,8 @@
 use data_encoding::BASE32_NOPAD;
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::login::{NewAuthenticator, RevokeAppPasswords, SetUpAuthenticator, totp};
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::login::{ConfirmAuthenticator, RevokeAppPasswords, SetUpAuthenticator, totp};
+use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::replica::{self, Table};
 use symbolon_core::state::UserInvitation;
 use symbolon_core::testkit::{self, ADMINS};
@@ -95,7 +95,7 @@ impl Event {
             ChangeEmail => set_email(fixture, "other@example.org"),
             Deny => set_denials(fixture, true),
             RevokeAccess => {
-                APPS.into_iter().for_each(|app| fixture.ask(TakeBack { user: name(), client: app.into() }))
+                APPS.into_iter().for_each(|app| fixture.ask(RevokeConsent { user: name(), client: app.into() }))
             }
             DeleteApp => APPS.into_iter().for_each(|app| fixture.must(DeleteClient { id: app.into() })),
             RevokePasswords => fixture.must(RevokeAppPasswords { user: name(), id: None }),
@@ -111,9 +111,9 @@ impl Event {
                     fixture.must(RevokeNodeInvitation { id: invitation.id });
                 }
             }
-            EndAllSessions => _ = fixture.must(EndEverything),
+            EndAllSessions => _ = fixture.must(RevokeEverything),
             AcceptBackup => {
-                fixture.restart(|cluster| (0..cluster.nodes.len()).for_each(|place| restore(cluster, place)));
+                fixture.restart(|cluster| (0..cluster.nodes.len()).for_each(|index| restore(cluster, index)));
                 fixture.cluster().run_ms(20_000);
                 fixture.must(AcceptDatabase);
                 fixture.cluster().run_ms(40_000);
@@ -167,14 +167,14 @@ pub fn add_authenticator(fixture: &mut Fixture) {
     let started = fixture.must(SetUpAuthenticator { session: session.clone() });
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
     let code = totp::code(&secret, fixture.cluster().now(0).wall);
-    fixture.must(NewAuthenticator { session, hidden: started.hidden, code });
+    fixture.must(ConfirmAuthenticator { session, hidden: started.hidden, code });
 }
 
 /// Marks a stopped node's database as restored from a backup.
-fn restore(cluster: &mut Cluster, place: usize) {
-    let meta = testkit::rows(&cluster.nodes[place].disk).find(|row| row.table == Table::Meta).expect("it has booted");
-    let restored = meta.put_back(cluster.now(place).wall).expect("a meta row");
-    testkit::write(&mut cluster.nodes[place].disk, vec![restored]);
+fn restore(cluster: &mut Cluster, index: usize) {
+    let meta = testkit::rows(&cluster.nodes[index].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+    let restored = meta.mark_restored(cluster.now(index).wall).expect("a meta row");
+    testkit::write(&mut cluster.nodes[index].disk, vec![restored]);
 }
 
 /// All clocks run three days fast, so that revocations are purged early, and the operator accepts their correction.
@@ -182,11 +182,11 @@ fn accept_clock(fixture: &mut Fixture) {
     fixture.restart(|cluster| cluster.nodes.iter_mut().for_each(|node| node.skew_ms = 3 * DAY_MS as i64));
     let cluster = fixture.cluster();
     cluster.run_ms(20_000);
-    (0..cluster.nodes.len()).for_each(|place| cluster.kill(place));
-    for place in 0..cluster.nodes.len() {
-        cluster.nodes[place].skew_ms = 0;
-        cluster.boot(place).expect("an intact disk");
-        cluster.handle(place, replica::Event::AcceptClock);
+    (0..cluster.nodes.len()).for_each(|index| cluster.kill(index));
+    for index in 0..cluster.nodes.len() {
+        cluster.nodes[index].skew_ms = 0;
+        cluster.boot(index).expect("an intact disk");
+        cluster.handle(index, replica::Event::AcceptClock);
     }
     cluster.run_ms(40_000);
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use symbolon_core::admin::*;
 use symbolon_core::apps::forward_auth::{self, Callback, CallbackResult, Check, Headers, SiteCookie};
-use symbolon_core::ask::{Actor, Context, Known, Outcome, Question};
 use symbolon_core::crypto::Crypto;
-use symbolon_core::login::{LoggedIn, session};
-use symbolon_core::oauth::{Allow, Authorization, Authorize, IssueToken, TokenReply, challenge};
+use symbolon_core::login::{IssuedSession, session};
+use symbolon_core::oauth::{Authorization, Authorize, GrantConsent, IssueToken, TokenReply, challenge};
+use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{Sub, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{self, ADMINS};
 use symbolon_core::time::Now;
@@ -40,7 +40,7 @@ pub struct Probe {
 
 impl Probe {
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
-        let mut known = Known::default();
+        let mut known = WorkResults::default();
         loop {
             match question.decide(&Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto })
             {
@@ -51,11 +51,11 @@ impl Probe {
     }
 
     /// A new session under eva's name, whatever her credentials are.
-    pub fn session(&self) -> LoggedIn {
-        let on = Context { state: &self.view, known: &Known::default(), now: self.now, crypto: &self.crypto };
+    pub fn session(&self) -> IssuedSession {
+        let on = Context { state: &self.view, known: &WorkResults::default(), now: self.now, crypto: &self.crypto };
         let sub = self.view.user("eva").map_or(Sub([0; 16]), |user| user.sub);
-        let (cookie, session) = session::seal(&on, "eva", sub, &["pwd"]).expect("a wrapping key");
-        LoggedIn { cookie, session }
+        let (cookie, session) = session::issue(&on, "eva", sub, &["pwd"]).expect("a wrapping key");
+        IssuedSession { cookie, session }
     }
 }
 
@@ -65,7 +65,7 @@ impl Fixture {
         fixture.world.settle();
         fixture.add_user("eva", &[ADMINS]);
         fixture.add_user("jan", &[]);
-        ["read", "write", "register_clients"].into_iter().for_each(|scope| fixture.cluster().define(0, scope));
+        ["read", "write", "register_clients"].into_iter().for_each(|scope| fixture.cluster().define_scope(0, scope));
         APPS.into_iter().chain(["agent", "auditor"]).for_each(|app| fixture.add_app(app));
         fixture.world.settle();
         fixture
@@ -75,8 +75,8 @@ impl Fixture {
         &mut self.world.cluster
     }
 
-    pub fn probe(&self, place: usize) -> Probe {
-        let (node, now) = (&self.world.cluster.nodes[place], self.world.cluster.now(place));
+    pub fn probe(&self, index: usize) -> Probe {
+        let (node, now) = (&self.world.cluster.nodes[index], self.world.cluster.now(index));
         Probe { view: View::clone(&node.view), now, crypto: node.crypto.clone() }
     }
 
@@ -93,9 +93,9 @@ impl Fixture {
     /// Stops all nodes, changes something, and starts them again.
     pub fn restart(&mut self, change: impl FnOnce(&mut Cluster)) {
         let cluster = self.cluster();
-        (0..cluster.nodes.len()).for_each(|place| cluster.kill(place));
+        (0..cluster.nodes.len()).for_each(|index| cluster.kill(index));
         change(cluster);
-        (0..cluster.nodes.len()).for_each(|place| cluster.boot(place).expect("an intact disk"));
+        (0..cluster.nodes.len()).for_each(|index| cluster.boot(index).expect("an intact disk"));
     }
 
     pub fn pass_days(&mut self, days: u64) {
@@ -121,11 +121,11 @@ impl Fixture {
         };
         profile["client_name"] = id.into();
         let secret = (id != "wiki").then(|| SECRET.to_owned().into());
-        let given = Given { id: Some(id.into()), secret, rule: Value::Null };
-        self.must(CreateGiven(new_client(&profile).expect("a valid profile"), given));
+        let given = ClientOptions { id: Some(id.into()), secret, rule: Value::Null };
+        self.must(CreateClientWithOptions(new_client(&profile).expect("a valid profile"), given));
     }
 
-    pub fn sign_in(&mut self) -> LoggedIn {
+    pub fn sign_in(&mut self) -> IssuedSession {
         let signed_in = self.probe(self.node).session();
         self.sessions.push(signed_in.session.sid);
         signed_in
@@ -136,7 +136,8 @@ impl Fixture {
         let cookie = self.sign_in().cookie;
         let mut answer = self.ask(Authorize::new(query, Some(cookie.clone())));
         if let Authorization::Consent(asking) = answer {
-            let query = self.ask(Allow { request: asking.request, cookie: cookie.clone() }).expect("her own page");
+            let query =
+                self.ask(GrantConsent { request: asking.request, cookie: cookie.clone() }).expect("her own page");
             answer = self.ask(Authorize::new(&query, Some(cookie)));
         }
         let Authorization::Back(url) = answer else { panic!("{answer:?}") };

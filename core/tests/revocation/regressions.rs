@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 use symbolon_core::admin::*;
 use symbolon_core::apps::forward_auth::{SignOutAtSite, SiteSignOut};
-use symbolon_core::ask::{Actor, Change};
 use symbolon_core::config::{Config, Registration, Upstream};
-use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, LogInFromUpstream, Session, Vouched};
-use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, TakeBack, verify};
-use symbolon_core::state::{ApiToken, Capability, Client, Consent, Origin, Subject, View};
+use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, ExternalIdentity, LogInFromUpstream, Session};
+use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, RevokeConsent, verify};
+use symbolon_core::request::{Actor, Change};
+use symbolon_core::state::{ApiToken, Capability, Client, Consent, CutoffSubject, UsersFileMarker, View};
 use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
@@ -19,12 +19,12 @@ use crate::oauth_fixture::flow::present;
 use crate::oauth_fixture::{SECRET, basic, claims};
 
 impl Fixture {
-    fn put<T: symbolon_core::state::Member>(&mut self, id: &str, value: &T) {
+    fn put<T: symbolon_core::state::CollectionValue>(&mut self, id: &str, value: &T) {
         self.ask(Write(vec![Change::put(id, value).expect("a valid value")]));
     }
 
-    fn configure(&mut self, place: usize, change: impl FnOnce(&mut Config)) {
-        self.restart(|cluster| change(std::sync::Arc::make_mut(&mut cluster.nodes[place].config)));
+    fn configure(&mut self, index: usize, change: impl FnOnce(&mut Config)) {
+        self.restart(|cluster| change(std::sync::Arc::make_mut(&mut cluster.nodes[index].config)));
         self.cluster().run_ms(10_000);
     }
 
@@ -37,7 +37,7 @@ impl Fixture {
 fn cutoff_from_an_older_build_becomes_permanent() {
     let f = &mut Fixture::new(1);
     let revoked = [api_token(f, "eva"), consent(f), app_password(f)];
-    f.ask(Write(vec![Change::cut_off(Subject::Everybody)]));
+    f.ask(Write(vec![Change::cut_off(CutoffSubject::Everybody)]));
     let later = [api_token(f, "eva"), mcp_consent(f), app_password(f)];
     f.pass_days(35);
     assert_eq!((f.responses(&revoked), f.responses(&later)), ([Rejected; 3], [Accepted; 3]));
@@ -171,13 +171,16 @@ fn fixed_mcp_client_keeps_its_other_audiences_and_can_connect_again() {
     let mut audience: Vec<String> = (0..17).map(|number| format!("{TOOLS}{number}")).collect();
     for (number, url) in audience.iter().enumerate() {
         let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
-        f.must(CreateGiven(server, Given { id: Some(format!("server{number}")), ..Given::default() }));
+        f.must(CreateClientWithOptions(
+            server,
+            ClientOptions { id: Some(format!("server{number}")), ..ClientOptions::default() },
+        ));
     }
     f.must(EditClient { id: "agent".into(), profile: json!({ "audience": audience }) });
     let tokens = f.tokens("agent", "read");
     for number in [16, 0] {
         f.world.settle();
-        f.ask(TakeBack { user: "eva".into(), client: format!("server{number}") });
+        f.ask(RevokeConsent { user: "eva".into(), client: format!("server{number}") });
         audience.remove(number);
         assert_eq!(claims(&f.must(refresh("agent", &tokens)).sign().access_token)["aud"], json!(audience));
     }
@@ -196,7 +199,7 @@ fn grant_from_before_its_mcp_server_is_valid_until_revoked_and_then_stays_revoke
         let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
         let id = f.must(CreateClient(server)).id;
         assert_eq!(f.responses(&tokens), [Accepted; 2]);
-        f.ask(TakeBack { user: "eva".into(), client: id.clone() });
+        f.ask(RevokeConsent { user: "eva".into(), client: id.clone() });
         assert_eq!(f.responses(&tokens), [Rejected; 2]);
         f.must(DeleteClient { id });
         assert_eq!(f.responses(&tokens), [Rejected; 2]);
@@ -220,7 +223,7 @@ fn grant_from_a_fast_clock_before_its_mcp_server_is_revoked_at_the_server() {
         if is_deleted {
             f.must(DeleteClient { id });
         } else {
-            f.ask(TakeBack { user: "eva".into(), client: id });
+            f.ask(RevokeConsent { user: "eva".into(), client: id });
         }
         assert_eq!(f.responses(&tokens), [Rejected]);
     }
@@ -259,25 +262,28 @@ fn cutoff_outlasts_the_credentials_that_a_partitioned_node_issued() {
         f.cluster().cut.clear();
         f.cluster().run_ms(61_000);
         run_days(f, 25);
-        assert_eq!([0, Condition::NODE].map(|place| cookie(&f.probe(place))), [Rejected; 2], "{days} days");
+        assert_eq!([0, Condition::NODE].map(|index| cookie(&f.probe(index))), [Rejected; 2], "{days} days");
         run_days(f, 10);
-        assert!(!f.probe(0).view.entries.contains(&Subject::User("eva").entry()), "the cutoff is purged in the end");
+        assert!(
+            !f.probe(0).view.entries.contains(&CutoffSubject::User("eva").entry()),
+            "the cutoff is purged in the end"
+        );
     }
 }
 
 #[test]
 fn late_mark_still_revokes_after_its_cutoff_has_expired() {
-    let (f, eva) = (&mut Fixture::new(3), Subject::User("eva"));
+    let (f, eva) = (&mut Fixture::new(3), CutoffSubject::User("eva"));
     Condition::Partitioned.cause(f);
     Event::SignOutEverywhere.apply(f);
-    let [author, mut early] = [0, Condition::NODE].map(|place| View::clone(&f.probe(place).view));
+    let [author, mut early] = [0, Condition::NODE].map(|index| View::clone(&f.probe(index).view));
     early.entries = author.entries.clone();
     let (complete, partial) = (author.cutoffs(&[eva]), early.cutoffs(&[eva]));
-    assert!(!early.voids(&[eva], &partial) && author.voids(&[eva], &partial));
+    assert!(!early.is_revoked_by_cutoff(&[eva], &partial) && author.is_revoked_by_cutoff(&[eva], &partial));
     let mut later = author;
     later.entries.purge(later.entries.expiry(&eva.entry()).unwrap());
     assert!(!later.entries.contains(&eva.entry()));
-    assert!(later.voids(&[eva], &partial) && !later.voids(&[eva], &complete));
+    assert!(later.is_revoked_by_cutoff(&[eva], &partial) && !later.is_revoked_by_cutoff(&[eva], &complete));
 }
 
 #[test]
@@ -293,7 +299,7 @@ fn creator_cannot_release_her_own_token_by_transferring_it() {
 
 fn sign_in_at_provider(fixture: &mut Fixture) -> Session {
     let claims = [("preferred_username".to_owned(), json!("bob"))].into_iter().collect();
-    let bob = Vouched { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
+    let bob = ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
     fixture.must(LogInFromUpstream(bob)).signed_in().expect("no second factor").session
 }
 
@@ -326,7 +332,7 @@ fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
 #[test]
 fn upgraded_cluster_suspends_app_passwords_only_on_request_and_without_older_members() {
     let f = &mut Fixture::new(2);
-    f.put(USER, &Origin { policy_defaults: None });
+    f.put(USER, &UsersFileMarker { policy_defaults: None });
     f.configure(1, |config| config.without.capabilities = [Capability::APP_PASSWORD_SUSPENSION.0].into());
     assert!(f.ask(set_suspension(json!(true))).is_err());
     f.configure(1, |config| config.without.capabilities.clear());
@@ -339,7 +345,7 @@ fn upgraded_cluster_suspends_app_passwords_only_on_request_and_without_older_mem
 fn upgraded_cluster_requires_recent_sign_ins_only_on_request_and_without_older_members() {
     let f = &mut Fixture::new(2);
     let require = || SetPolicies { values: json!({ "require_recent_sign_in": true }), replaces: false, author: None };
-    f.put(USER, &Origin { policy_defaults: None });
+    f.put(USER, &UsersFileMarker { policy_defaults: None });
     f.configure(1, |config| config.without.capabilities = [Capability::RECENT_SIGN_IN.0].into());
     assert!(f.ask(require()).is_err());
     f.configure(1, |config| config.without.capabilities.clear());
@@ -353,14 +359,14 @@ fn upgraded_cluster_requires_recent_sign_ins_only_on_request_and_without_older_m
 fn each_mutant_fails_its_test() {
     use symbolon_core::mutants::Mutant::*;
 
-    use crate::common::noticed::notices;
+    use crate::common::noticed::assert_catches;
 
-    notices(OnlyAppPasswordsSwept, cutoff_from_an_older_build_becomes_permanent);
-    notices(CutoffExpiresDuringPartition, cutoff_outlasts_the_credentials_that_a_partitioned_node_issued);
-    notices(PrunedTokenEndsLinks, links_of_an_expired_token_survive_a_full_list);
-    notices(RegistrationIgnoresUser, deleted_user_registers_no_app);
-    notices(RevokedRefreshTokenSignsOut, revoked_refresh_token_ends_no_session);
-    notices(RevokedSiteCookieSignsOut, revoked_site_cookie_ends_no_session);
-    notices(FixedMcpClientKeepsScope, fixed_mcp_client_loses_the_scopes_that_its_server_loses);
-    notices(AppPasswordOutlivesProvider, app_password_is_suspended_after_30_days_without_a_provider_sign_in);
+    assert_catches(OnlyAppPasswordsSwept, cutoff_from_an_older_build_becomes_permanent);
+    assert_catches(CutoffExpiresDuringPartition, cutoff_outlasts_the_credentials_that_a_partitioned_node_issued);
+    assert_catches(PrunedTokenEndsLinks, links_of_an_expired_token_survive_a_full_list);
+    assert_catches(RegistrationIgnoresUser, deleted_user_registers_no_app);
+    assert_catches(RevokedRefreshTokenSignsOut, revoked_refresh_token_ends_no_session);
+    assert_catches(RevokedSiteCookieSignsOut, revoked_site_cookie_ends_no_session);
+    assert_catches(FixedMcpClientKeepsScope, fixed_mcp_client_loses_the_scopes_that_its_server_loses);
+    assert_catches(AppPasswordOutlivesProvider, app_password_is_suspended_after_30_days_without_a_provider_sign_in);
 }

@@ -1,7 +1,7 @@
 //! Every kind of credential, after every event, on a node in every condition. The expectations are those of the table
 //! in docs/concepts/revocation.md.
 
-use symbolon_core::ask::Actor;
+use symbolon_core::request::Actor;
 use symbolon_core::state::{CredentialKind, EntryKind, View};
 use symbolon_core::testkit::USER;
 

@@ -1,4 +1,4 @@
-//! A passkey in software, and the browser around it: it answers as both would.
+//! A software passkey that emulates both the authenticator and the browser.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use p256::ecdsa::{Signature, SigningKey};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use symbolon_core::crypto::{JwsAlgorithm, JwsSigning};
-use symbolon_core::login::webauthn::Answer;
+use symbolon_core::login::webauthn::PublicKeyCredential;
 
 /// An authenticator with one credential.
 pub struct SoftwareKey {
@@ -52,12 +52,12 @@ impl SoftwareKey {
     }
 
     /// A passkey with an Ed25519 or RSA key.
-    pub fn further(fill: u8, site: &str, key: Arc<dyn JwsSigning>) -> SoftwareKey {
+    pub fn with_key(fill: u8, site: &str, key: Arc<dyn JwsSigning>) -> SoftwareKey {
         SoftwareKey { key: Key::Further(key), ..SoftwareKey::new(fill, site) }
     }
 
     /// A passkey that reports `cose` as its public key.
-    pub fn saying(fill: u8, site: &str, cose: Vec<u8>) -> SoftwareKey {
+    pub fn with_cose_key(fill: u8, site: &str, cose: Vec<u8>) -> SoftwareKey {
         SoftwareKey { cose: Some(cose), ..SoftwareKey::new(fill, site) }
     }
 
@@ -89,12 +89,12 @@ impl SoftwareKey {
     }
 
     /// The browser's response when it creates a passkey.
-    pub fn create(&mut self, options: &Value) -> Answer {
+    pub fn create(&mut self, options: &Value) -> PublicKeyCredential {
         read(self.create_json(options))
     }
 
     /// The browser's response when it signs in with a passkey.
-    pub fn get(&self, options: &Value) -> Answer {
+    pub fn get(&self, options: &Value) -> PublicKeyCredential {
         read(self.get_json(options))
     }
 
@@ -159,7 +159,7 @@ pub fn cose(kind: u8, algorithm: i16, curve: Option<u8>, numbers: &[(i8, &[u8])]
     cose
 }
 
-fn read(answer: Value) -> Answer {
+fn read(answer: Value) -> PublicKeyCredential {
     serde_json::from_value(answer).expect("what browsers write")
 }
 

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// The metadata of an API token.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -32,7 +32,7 @@ pub struct ApiTokenInfo {
     pub status: String,
 }
 
-impl Listed for ApiTokenInfo {
+impl PageItem for ApiTokenInfo {
     fn id(&self) -> &str {
         &self.id
     }

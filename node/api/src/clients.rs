@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// A client with its access rule. Fields that the schema skips are described by the core's `Client` and `AppRule`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -55,7 +55,7 @@ pub struct ClientResponse {
     pub profile: Map<String, Value>,
 }
 
-impl Listed for ClientResponse {
+impl PageItem for ClientResponse {
     fn id(&self) -> &str {
         &self.client_id
     }

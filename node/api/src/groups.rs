@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// A group.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -22,7 +22,7 @@ pub struct GroupResponse {
     pub profile: Map<String, Value>,
 }
 
-impl Listed for GroupResponse {
+impl PageItem for GroupResponse {
     fn id(&self) -> &str {
         &self.name
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// The request body that creates an invitation link.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -76,7 +76,7 @@ pub struct JoinedUser {
     pub deleted: bool,
 }
 
-impl Listed for InvitationResponse {
+impl PageItem for InvitationResponse {
     fn id(&self) -> &str {
         &self.id
     }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// A list of signing keys or wrapping keys.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -32,7 +32,7 @@ pub struct SigningKeyInfo {
     pub retires: Option<u64>,
 }
 
-impl Listed for SigningKeyInfo {
+impl PageItem for SigningKeyInfo {
     fn id(&self) -> &str {
         &self.kid
     }

@@ -15,7 +15,11 @@ pub struct Pagination {
 }
 
 /// An entry of a collection.
-pub trait Listed {
+pub trait PageItem {
     /// The ID by which the collection is sorted, for [`Pagination::after`].
     fn id(&self) -> &str;
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::PageItem as Listed;

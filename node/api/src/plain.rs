@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// An entry of any plain collection.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -16,7 +16,7 @@ pub struct PlainEntry {
     pub fields: Map<String, Value>,
 }
 
-impl Listed for PlainEntry {
+impl PageItem for PlainEntry {
     fn id(&self) -> &str {
         &self.id
     }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// A certificate and the apps that use it. No response contains its private key.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -27,7 +27,7 @@ pub struct SamlCertificateInfo {
     pub published_for: Vec<String>,
 }
 
-impl Listed for SamlCertificateInfo {
+impl PageItem for SamlCertificateInfo {
     fn id(&self) -> &str {
         &self.id
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use crate::page::Listed;
+use crate::page::PageItem;
 
 /// The request body that creates or updates a user.
 #[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -75,7 +75,7 @@ pub struct UserResponse {
     pub profile: Map<String, Value>,
 }
 
-impl Listed for UserResponse {
+impl PageItem for UserResponse {
     fn id(&self) -> &str {
         &self.username
     }

@@ -5,6 +5,7 @@
 #![allow(missing_docs)]
 
 pub mod cluster;
+mod compat;
 pub mod config;
 pub mod crypto;
 pub mod date;

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
-use symbolon_core::characters::Suspect;
+use symbolon_core::characters::SuspiciousChar;
 use zeroize::Zeroizing;
 
 use super::Failure;
@@ -12,9 +12,9 @@ use super::Failure;
 pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let failed = |e: io::Error| Failure::Failed(format!("standard input: {e}"));
     let stdin = io::stdin();
-    let silence = if stdin.is_terminal() { Some(EchoGuard::begin().map_err(failed)?) } else { None };
-    if silence.is_some() {
-        // Without a standard error nobody sees the prompt, and the password can be typed all the same.
+    let echo_guard = if stdin.is_terminal() { Some(EchoGuard::begin().map_err(failed)?) } else { None };
+    if echo_guard.is_some() {
+        // If standard error is closed, the prompt is lost, but the password can still be entered.
         write!(io::stderr(), "{prompt}: ").unwrap_or_default();
     }
     let mut line = Zeroizing::new(Vec::new());
@@ -26,7 +26,7 @@ pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     Ok(Zeroizing::new(line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned()))
 }
 
-/// Reads a new password. At a terminal it is typed twice, so that a slip locks nobody out.
+/// Reads a new password. At a terminal it must be entered twice, so that a typo does not lock the user out.
 pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let first = ask_password(prompt)?;
     if first.is_empty() {
@@ -35,8 +35,8 @@ pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failur
         ));
     }
     // Other kinds of spaces count as ordinary ones when a password is hashed.
-    let form = symbolon_core::state::name::password_form(&first);
-    if let Some(suspect) = Suspect::hidden(&form, &form) {
+    let form = symbolon_core::state::name::normalize_password(&first);
+    if let Some(suspect) = SuspiciousChar::hidden(&form, &form) {
         eprintln!("symbolon: warning: the password contains {suspect}");
     }
     if io::stdin().is_terminal() && first != ask_password("Repeat password")? {
@@ -54,10 +54,10 @@ struct EchoGuard {
 impl EchoGuard {
     fn begin() -> io::Result<EchoGuard> {
         let before = tcgetattr(io::stdin())?;
-        let mut silent = before.clone();
-        silent.local_modes.remove(LocalModes::ECHO);
-        silent.local_modes.insert(LocalModes::ECHONL);
-        tcsetattr(io::stdin(), OptionalActions::Flush, &silent)?;
+        let mut no_echo = before.clone();
+        no_echo.local_modes.remove(LocalModes::ECHO);
+        no_echo.local_modes.insert(LocalModes::ECHONL);
+        tcsetattr(io::stdin(), OptionalActions::Flush, &no_echo)?;
         Ok(EchoGuard { before })
     }
 }

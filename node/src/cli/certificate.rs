@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::{Failure, live, print, settings};
 use symbolon_server::crypto::identity::{write_new, write_over};
 use symbolon_server::date::date_time;
-use symbolon_server::pki::authority::{self, Authority, CERTIFICATE, KEY};
+use symbolon_server::pki::authority::{self, CERTIFICATE, CertificateAuthority, KEY};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 
@@ -53,13 +53,13 @@ pub(super) enum CertificateCommand {
     },
 }
 
-pub(super) fn run(command: CertificateCommand, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(command: CertificateCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
     match command {
-        CertificateCommand::Authority { dir, renew: false } => make(&dir),
+        CertificateCommand::Authority { dir, renew: false } => create_ca(&dir),
         CertificateCommand::Authority { dir, renew: true } => renew(&dir),
         CertificateCommand::Issue { ca, days, host, new_key } => {
-            let ca = Authority::read(&ca).map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
-            issue(&reach.place()?, &ca, DAY * days as u32, host, new_key)
+            let ca = CertificateAuthority::read(&ca).map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
+            issue(&globals.config_path()?, &ca, DAY * days as u32, host, new_key)
         }
     }
 }
@@ -68,13 +68,13 @@ fn failed(path: &Path) -> impl Fn(std::io::Error) -> Failure {
     move |e| Failure::Failed(format!("{}: {e}", path.display()))
 }
 
-fn unmade(e: rcgen::Error) -> Failure {
+fn generation_error(e: rcgen::Error) -> Failure {
     Failure::Failed(format!("cannot create the certificate: {e}"))
 }
 
 /// Creates a CA. The key is written first, which fails if a key exists, so nothing is overwritten.
-fn make(dir: &Path) -> Result<(), Failure> {
-    let ca = Authority::generate_at(SystemClock::default().now().wall).map_err(unmade)?;
+fn create_ca(dir: &Path) -> Result<(), Failure> {
+    let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(generation_error)?;
     fs::create_dir_all(dir).map_err(failed(dir))?;
     for (name, text, mode) in [(KEY, &*ca.key(), 0o600), (CERTIFICATE, &ca.certificate, 0o644)] {
         let path = dir.join(name);
@@ -89,7 +89,7 @@ fn make(dir: &Path) -> Result<(), Failure> {
 
 fn renew(dir: &Path) -> Result<(), Failure> {
     let path = dir.join(CERTIFICATE);
-    let ca = Authority::read(dir).map_err(|problem| {
+    let ca = CertificateAuthority::read(dir).map_err(|problem| {
         Failure::Usage(format!("{problem}\n--renew requires the directory that contains {CERTIFICATE} and {KEY}"))
     })?;
     let ca = ca.renewed(SystemClock::default().now().wall);
@@ -104,9 +104,9 @@ fn renew(dir: &Path) -> Result<(), Failure> {
 
 fn issue(
     config: &Path,
-    ca: &Authority,
+    ca: &CertificateAuthority,
     length: Duration,
-    further: Vec<String>,
+    extra_hosts: Vec<String>,
     is_key_new: bool,
 ) -> Result<(), Failure> {
     let settings = settings(config)?;
@@ -115,7 +115,7 @@ fn issue(
         true if !is_key_new => authority::read_key(key)
             .map_err(|problem| Failure::Usage(format!("{problem}\nTo replace the key, pass --new-key")))?,
         _ => {
-            let pair = authority::new_key().map_err(unmade)?;
+            let pair = authority::new_key().map_err(generation_error)?;
             create_parent(key)?;
             write_over(key, Zeroizing::new(pair.serialize_pem()).as_bytes(), 0o600).map_err(failed(key))?;
             pair
@@ -124,17 +124,17 @@ fn issue(
     let now = SystemClock::default().now().wall;
     let validity = authority::from_now(now, length.min(authority::MAX_LENGTH));
     let mut hosts = authority::hosts(&settings);
-    hosts.extend(further);
+    hosts.extend(extra_hosts);
     let is_renewed = cert.exists();
-    let text = ca.issue(&settings.node_name, hosts.clone(), &pair, validity).map_err(unmade)?;
+    let text = ca.issue(&settings.node_name, hosts.clone(), &pair, validity).map_err(generation_error)?;
     create_parent(cert)?;
     write_over(cert, text.as_bytes(), 0o644).map_err(failed(cert))?;
     let (name, days) = (&settings.node_name, length.as_secs() / DAY.as_secs());
     print(&format!("{}: issued to {name} for {}, valid for {days} days\n", cert.display(), hosts.join(", ")))?;
     // A node may have no copy of an offline CA, and then cannot raise the alarm.
-    if let Some(ends) = ca.expiry().filter(|ends| *ends < now.after(length + authority::CA_NOTICE)) {
+    if let Some(expiry) = ca.expiry().filter(|expiry| *expiry < now.after(length + authority::CA_WARNING_PERIOD)) {
         let remedy = "run `symbolon certificate authority --renew DIR`";
-        print(&format!("warning: the CA is valid only until {}: {remedy}\n", date_time(ends)))?;
+        print(&format!("warning: the CA is valid only until {}: {remedy}\n", date_time(expiry)))?;
     }
     match is_renewed {
         true if is_key_new => print(

@@ -22,10 +22,10 @@ use symbolon_server::crypto::provider as crypto;
 use symbolon_server::net::client::{Client, NodeResponse};
 use symbolon_server::net::dial::Target;
 
-/// The pause between two checks whether all nodes are equal, or one of them has started.
-const POLL: Duration = Duration::from_millis(100);
+/// The interval for polling whether a node has started, or whether all nodes have converged.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a newly started node to report its identity.
-const START: Duration = Duration::from_secs(10);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(clap::Subcommand)]
 pub(super) enum ClusterCommand {
@@ -68,11 +68,11 @@ struct BootstrapNode {
     name: String,
 }
 
-pub(super) fn run(command: ClusterCommand, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(command: ClusterCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
     let bootstrap = match command {
         ClusterCommand::Bootstrap(bootstrap) => bootstrap,
         ClusterCommand::Secret => return print(&format!("{}\n", *secret())),
-        ClusterCommand::Members(command) => return live::run_members(command, reach),
+        ClusterCommand::Members(command) => return live::run_members(command, globals),
     };
     let client = Client::new(bootstrap.ca.as_deref()).map_err(Failure::Usage)?;
     let password = ask_password("Password")?;
@@ -96,25 +96,27 @@ impl Bootstrap {
     async fn run(&self, client: &Client, password: &str) -> Result<(), String> {
         let mut members = Vec::new();
         for origin in &self.nodes {
-            members.push(self.meet(client, origin, password, None).await?);
+            members.push(self.connect(client, origin, password, None).await?);
         }
-        let mut problems = self.meet_others(client, password, &mut members).await?;
+        let mut problems = self.discover_members(client, password, &mut members).await?;
         let seeds = Vec::from_iter(members.iter().map(|member| (member.id.clone(), json!(member.seed))));
         for member in &mut members {
             let (own, endpoint) = (member.id.clone(), ("POST", "/api/admin/nodes/seed"));
             for (_, seed) in seeds.iter().filter(|(id, _)| *id != own) {
-                let mut answer = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                let mut response = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
                 // After its first pin, a new node receives the cluster's users and policies, which can end the session.
-                if answer.status == 401 || answer.status == 403 {
-                    *member = self.meet(client, &member.origin, password, Some(&own)).await?;
-                    answer = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                if response.status == 401 || response.status == 403 {
+                    *member = self.connect(client, &member.origin, password, Some(&own)).await?;
+                    response = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
                 }
-                answer.success(&member.origin)?;
+                response.success(&member.origin)?;
             }
-            say(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, seeds.len() - 1));
+            progress(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, seeds.len() - 1));
         }
-        match self.wait_until_equal(client, &members).await {
-            Ok(waited) => say(&format!("all {} nodes converged after {} ms\n", members.len(), waited.as_millis())),
+        match self.await_convergence(client, &members).await {
+            Ok(waited) => {
+                progress(&format!("all {} nodes converged after {} ms\n", members.len(), waited.as_millis()))
+            }
             Err(problem) => problems.push(problem),
         }
         if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
@@ -122,7 +124,7 @@ impl Bootstrap {
 
     /// Adds the members that were not named, but are known to the nodes contacted so far. Returns a problem for each of
     /// them that could not be reached.
-    async fn meet_others(
+    async fn discover_members(
         &self,
         client: &Client,
         password: &str,
@@ -137,7 +139,7 @@ impl Bootstrap {
                 if members.iter().any(|member| member.id == id) || !tried.insert(id.clone()) {
                     continue;
                 }
-                match self.meet_known(client, &address, password, &id).await {
+                match self.connect_discovered(client, &address, password, &id).await {
                     Ok(found) => members.push(found),
                     Err(problem) => problems.push(format!(
                         "{name} ({address}) is also a member, but is unreachable: {problem}. Start it \
@@ -151,7 +153,7 @@ impl Bootstrap {
     }
 
     /// Logs in at a member whose address another member gave. The password never goes over the network without TLS.
-    async fn meet_known(
+    async fn connect_discovered(
         &self,
         client: &Client,
         address: &str,
@@ -163,11 +165,12 @@ impl Bootstrap {
              node on the command line"
                 .to_owned());
         }
-        self.meet(client, address, password, Some(id)).await
+        self.connect(client, address, password, Some(id)).await
     }
 
-    /// Asks a node for its identity, and logs in. With an `id`, no other node gets the password.
-    async fn meet(
+    /// Fetches a node's identity and signs in. If `id` is given, the password is sent only if the node reports that
+    /// ID.
+    async fn connect(
         &self,
         client: &Client,
         origin: &str,
@@ -176,30 +179,34 @@ impl Bootstrap {
     ) -> Result<BootstrapNode, String> {
         let origin = origin.trim_end_matches('/').to_owned();
         let endpoint = ("GET", "/api/gossip/kem-info");
-        let info =
-            Reply::new(&origin, endpoint, ask_started(client, &origin, endpoint, None).await?.success(&origin)?.body);
+        let info = Reply::new(
+            &origin,
+            endpoint,
+            send_when_ready(client, &origin, endpoint, None).await?.success(&origin)?.body,
+        );
         // The seed includes the cluster name and issuer, so that other nodes can reject an incompatible peer.
         let (seed, NodeName { name }): (Peer, _) = (info.decode()?, info.decode()?);
         let found = seed.node_id.clone();
         if id.is_some_and(|id| id != found) {
             return Err(format!("a different node responds at that address: {name} ({found})"));
         }
-        let mut who = Credentials { username: self.user.clone(), password: password.to_owned().into(), code: None };
+        let mut credentials =
+            Credentials { username: self.user.clone(), password: password.to_owned().into(), code: None };
         let endpoint = ("POST", "/api/auth/login");
-        let mut answer = ask_started(client, &origin, endpoint, Some(&json!(who))).await?;
-        if answer.body["error"] == "second_factor_required" {
+        let mut response = send_when_ready(client, &origin, endpoint, Some(&json!(credentials))).await?;
+        if response.body["error"] == "second_factor_required" {
             let code = ask_password(&format!("Unused authenticator app code or recovery code for {origin}"));
-            who.code = Some(code.map_err(|failure| failure.message().to_owned())?);
-            answer = ask_started(client, &origin, endpoint, Some(&json!(who))).await?;
+            credentials.code = Some(code.map_err(|failure| failure.message().to_owned())?);
+            response = send_when_ready(client, &origin, endpoint, Some(&json!(credentials))).await?;
         }
-        let session = answer.success(&origin)?;
+        let session = response.success(&origin)?;
         let cookie =
             session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
         Ok(BootstrapNode { id: found, origin, cookie, seed, name })
     }
 
-    async fn wait_until_equal(&self, client: &Client, members: &[BootstrapNode]) -> Result<Duration, String> {
-        let begin = Instant::now();
+    async fn await_convergence(&self, client: &Client, members: &[BootstrapNode]) -> Result<Duration, String> {
+        let started = Instant::now();
         loop {
             let (mut digests, mut unconfirmed) = (Vec::new(), 0);
             for member in members {
@@ -209,7 +216,7 @@ impl Bootstrap {
             }
             let are_equal = digests.windows(2).all(|pair| pair[0] == pair[1]);
             if are_equal && unconfirmed == 0 {
-                return Ok(begin.elapsed());
+                return Ok(started.elapsed());
             }
             if are_equal && unconfirmed == members.len() {
                 return Err("all of these nodes were created with `init --like`, so none has imported its users: repeat this \
@@ -217,13 +224,13 @@ impl Bootstrap {
                             accept-database` on one of them"
                     .to_owned());
             }
-            if begin.elapsed() > Duration::from_secs(self.timeout_s) {
+            if started.elapsed() > Duration::from_secs(self.timeout_s) {
                 return Err(format!(
                     "the nodes have not converged after {} s: check their /readyz endpoints and logs",
                     self.timeout_s
                 ));
             }
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -237,25 +244,25 @@ impl BootstrapNode {
     }
 }
 
-/// Asks a node that may have been started a moment ago: it listens before its first write is on disk.
-async fn ask_started(
+/// Sends a request, and retries while the node is starting: it listens before its first write is on disk.
+async fn send_when_ready(
     client: &Client,
     origin: &str,
     endpoint: (&str, &str),
     body: Option<&Value>,
 ) -> Result<NodeResponse, String> {
-    let begin = Instant::now();
+    let started = Instant::now();
     loop {
-        let answer = client.ask(origin, endpoint, None, body).await?;
-        let is_starting = answer.status == 503 || answer.body["registered"] == false;
-        if !is_starting || begin.elapsed() > START {
-            return Ok(answer);
+        let response = client.ask(origin, endpoint, None, body).await?;
+        let is_starting = response.status == 503 || response.body["registered"] == false;
+        if !is_starting || started.elapsed() > STARTUP_TIMEOUT {
+            return Ok(response);
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Prints progress. It is no failure if nobody reads it.
-fn say(line: &str) {
+/// Prints progress, and ignores errors such as a closed pipe.
+fn progress(line: &str) {
     print(line).ok();
 }

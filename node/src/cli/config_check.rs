@@ -16,14 +16,14 @@ use symbolon_server::mail;
 use symbolon_server::net::fetch::Fetcher;
 use symbolon_server::pki::acme::AcmeCa;
 use symbolon_server::pki::tls;
-use symbolon_server::pki::tls::{AcmeCertificate, JudgedCertificate};
+use symbolon_server::pki::tls::{AcmeCertificate, CertificateReport};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::node;
 use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::branding::Branding;
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
-    let settings = settings(path).and_then(identity::unlocked)?;
+    let settings = settings(path).and_then(identity::with_identity_key)?;
     let problems = problems(&settings);
     if !problems.is_empty() {
         return Err(Failure::Usage(problems.join("\n")));
@@ -31,12 +31,12 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let notices: String = notices(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
     let notices = notices + &language_warnings(&settings);
     let notices = settings.plaintext_warnings().fold(notices, |text, line| format!("{text}warning: {line}\n"));
-    let flaws = flaws_of_certificate(&settings);
-    let warnings: String = flaws.iter().map(|flaw| format!("warning: tls.cert: {flaw}\n")).collect();
-    let (acme_note, acme_flaws) = acme_report(&settings);
+    let issues = certificate_problems(&settings);
+    let warnings: String = issues.iter().map(|issue| format!("warning: tls.cert: {issue}\n")).collect();
+    let (acme_note, acme_issues) = acme_report(&settings);
     let warnings =
-        acme_flaws.iter().fold(acme_note + &warnings, |text, flaw| format!("{text}warning: acme: {flaw}\n"));
-    let verdict = if flaws.is_empty() && acme_flaws.is_empty() {
+        acme_issues.iter().fold(acme_note + &warnings, |text, issue| format!("{text}warning: acme: {issue}\n"));
+    let verdict = if issues.is_empty() && acme_issues.is_empty() {
         "no problems"
     } else {
         "the node can start, but its certificate has problems"
@@ -50,22 +50,26 @@ fn problems(settings: &Settings) -> Vec<String> {
     let serving = || (!settings.plain).then(|| tls::server(tls_cert, tls_key)).transpose();
     let for_clients = || tls::server_for_clients((tls_cert, tls_key), settings.authorities());
     let checks = [
-        told(node::users(settings)),
-        told(node::upstreams(settings)),
-        told(settings.link.secrets()),
-        told(Branding::read(settings)),
-        told(serving()),
-        settings.acme.enabled.then(|| told(AcmeCa::of(settings))).flatten(),
-        settings.mtls_listen.and_then(|_| told(for_clients())),
-        told(tls::for_peers(settings.gossip_ca.as_deref())),
-        told(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
-        told(Ldap::of(&settings.directory)),
-        told(directory::kerberos::acceptor(settings)),
+        error_of(node::users(settings)),
+        error_of(node::upstreams(settings)),
+        error_of(settings.link.secrets()),
+        error_of(Branding::read(settings)),
+        error_of(serving()),
+        settings.acme.enabled.then(|| error_of(AcmeCa::of(settings))).flatten(),
+        settings.mtls_listen.and_then(|_| error_of(for_clients())),
+        error_of(tls::for_peers(settings.gossip_ca.as_deref())),
+        error_of(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
+        error_of(Ldap::of(&settings.directory)),
+        error_of(directory::kerberos::acceptor(settings)),
         keytab(settings).and_then(Result::err),
-        told(mail::SmtpRelay::of(settings)),
-        told(symbolon_server::crypto::identity::load(identity_file, identity_key.as_ref(), &crypto::production())),
-        told(node::cluster(settings)),
-        told(directory::begin(&settings.hosts_file()))
+        error_of(mail::SmtpRelay::of(settings)),
+        error_of(symbolon_server::crypto::identity::load(
+            identity_file,
+            identity_key.as_ref(),
+            &crypto::production(),
+        )),
+        error_of(node::cluster(settings)),
+        error_of(directory::load_saved(&settings.hosts_file()))
             .map(|problem| format!("{}: {problem}", settings.hosts_file().display())),
     ];
     let mut problems: Vec<String> = checks.into_iter().flatten().collect();
@@ -82,11 +86,11 @@ fn keytab(settings: &Settings) -> Option<Result<String, String>> {
     Some(described.map(located).map_err(located))
 }
 
-/// Flaws for which callers refuse the certificate, or soon will.
-fn flaws_of_certificate(settings: &Settings) -> Vec<String> {
-    let judged = if settings.plain { None } else { JudgedCertificate::in_file(settings) };
-    let flaws = judged.map_or_else(Vec::new, |judged| judged.flaws(SystemClock::default().now().wall));
-    flaws.into_iter().map(|(_, detail)| detail).collect()
+/// The reasons why clients reject the certificate, or soon will.
+fn certificate_problems(settings: &Settings) -> Vec<String> {
+    let judged = if settings.plain { None } else { CertificateReport::in_file(settings) };
+    let issues = judged.map_or_else(Vec::new, |judged| judged.flaws(SystemClock::default().now().wall));
+    issues.into_iter().map(|(_, detail)| detail).collect()
 }
 
 /// A line about the ACME certificate, which may be empty, and the problems with it. The CA is not contacted.
@@ -96,14 +100,14 @@ fn acme_report(settings: &Settings) -> (String, Vec<String>) {
         let note = "note: the section [acme] has no effect, because acme.enabled is false\n";
         return (if acme.accepts_terms { note.to_owned() } else { String::new() }, Vec::new());
     }
-    let (names, mut flaws) = (acme.names.join(", "), Vec::from_iter(acme.obstacle()));
+    let (names, mut issues) = (acme.names.join(", "), Vec::from_iter(acme.obstacle()));
     let stored = AcmeCertificate::read(&settings.acme_certificate_file()).unwrap_or_else(|problem| {
-        flaws.push(format!("{problem}; the node will order a new certificate"));
+        issues.push(format!("{problem}; the node will order a new certificate"));
         None
     });
     let mut note = match stored.filter(|certificate| certificate.has_names(&acme.names)) {
         Some(AcmeCertificate { judged, .. }) => {
-            flaws.extend(judged.flaws(SystemClock::default().now().wall).into_iter().map(|(_, detail)| detail));
+            issues.extend(judged.flaws(SystemClock::default().now().wall).into_iter().map(|(_, detail)| detail));
             format!("note: acme: the certificate for {names} expires on {}\n", date_time(judged.ends()))
         }
         None => format!("note: acme: no certificate for {names} yet; the node orders one from {}\n", acme.directory),
@@ -111,7 +115,7 @@ fn acme_report(settings: &Settings) -> (String, Vec<String>) {
     if !settings.has_acme_issuer() {
         note += "note: acme.names does not include the issuer's host, so users and apps see tls.cert there\n";
     }
-    (note, flaws)
+    (note, issues)
 }
 
 /// Warnings about settings with which a node starts, but which are probably unintended.
@@ -127,15 +131,15 @@ fn notices(settings: &Settings) -> Vec<String> {
     notices.extend(warnings.iter().map(ToString::to_string));
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);
     if settings.users_file.is_some() && !users.iter().any(|user| administers(&user.groups)) {
-        let meant = config::meant_admin_group(settings, &users)
+        let hint = config::suggest_admin_group(settings, &users)
             .map(|group| format!("; the file contains the group {group:?}"));
-        let (wanted, meant) = (&settings.admin_group, meant.unwrap_or_default());
+        let (wanted, hint) = (&settings.admin_group, hint.unwrap_or_default());
         notices.push(format!(
-            "no user in users.file belongs to the administrator group {wanted:?} (users.admin_group){meant}"
+            "no user in users.file belongs to the administrator group {wanted:?} (users.admin_group){hint}"
         ));
     }
-    let judged = if settings.plain { None } else { JudgedCertificate::in_file(settings) };
-    if let Some(name) = judged.as_ref().and_then(JudgedCertificate::stranger) {
+    let judged = if settings.plain { None } else { CertificateReport::in_file(settings) };
+    if let Some(name) = judged.as_ref().and_then(CertificateReport::unknown_issuer) {
         notices.push(format!(
             "tls.cert: the certificate's issuer, {name}, is neither in the file nor in this host's trust \
              store. Clients must trust it. If it is an intermediate CA, append its certificate to the \
@@ -151,6 +155,6 @@ fn language_warnings(settings: &Settings) -> String {
     languages.warnings().iter().map(|warning| format!("warning: {warning}\n")).collect()
 }
 
-fn told<T, E: Display>(outcome: Result<T, E>) -> Option<String> {
+fn error_of<T, E: Display>(outcome: Result<T, E>) -> Option<String> {
     outcome.err().map(|problem| problem.to_string())
 }

@@ -1,4 +1,5 @@
-//! `symbolon identity`: protects the identity file by a key that is not on the disk. All commands that need the identity find this key here.
+//! `symbolon identity`: encrypts the identity file with a key that is stored elsewhere. All commands that need the
+//! identity look up that key here.
 
 use std::io::{IsTerminal, stdin};
 use std::path::{Path, PathBuf};
@@ -31,23 +32,23 @@ pub(super) enum IdentityCommand {
 }
 
 /// Adds the identity file's protection key to the settings, if the file is protected.
-pub(super) fn unlocked(mut settings: Settings) -> Result<Settings, Failure> {
+pub(super) fn with_identity_key(mut settings: Settings) -> Result<Settings, Failure> {
     if identity::is_protected(&settings.identity_file) {
-        settings.identity_key = find(&settings)?;
+        settings.identity_key = find_key(&settings)?;
     }
     Ok(settings)
 }
 
 /// Parses the content of an identity file, which may not be at its final path yet.
-pub(super) fn opened(bytes: &[u8], settings: &Settings) -> Result<IdentityKeys, Failure> {
-    let key = if identity::is_protected_text(bytes) { find(settings)? } else { None };
+pub(super) fn parse_identity(bytes: &[u8], settings: &Settings) -> Result<IdentityKeys, Failure> {
+    let key = if identity::is_protected_text(bytes) { find_key(settings)? } else { None };
     let keys = identity::parse(&settings.identity_file, bytes, key.as_ref(), &crypto::production());
     keys.map_err(|problem| Failure::Failed(problem.to_string()))
 }
 
 /// Looks for the identity file's protection key. `None` if there is none: loading the identity then reports what is
 /// missing.
-fn find(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
+fn find_key(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(path) = &settings.identity_key_file {
         return read("node.identity_key_file", path).map(Some);
     }
@@ -58,15 +59,15 @@ fn find(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(text) = variable(VARIABLE) {
         return key(VARIABLE, text.into_bytes().into()).map(Some);
     }
-    stdin().is_terminal().then(|| typed(&format!("Key for {}", settings.identity_file.display()))).transpose()
+    stdin().is_terminal().then(|| prompt_key(&format!("Key for {}", settings.identity_file.display()))).transpose()
 }
 
 fn read(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
-    let bytes = secret_text::saved(path, password::MAX_PASSWORD_BYTES as u64);
-    key(name, bytes.map_err(|flaw| Failure::Usage(format!("{name}: {}: {flaw}", path.display())))?)
+    let bytes = secret_text::read_raw(path, password::MAX_PASSWORD_BYTES as u64);
+    key(name, bytes.map_err(|error| Failure::Usage(format!("{name}: {}: {error}", path.display())))?)
 }
 
-fn typed(prompt: &str) -> Result<ProtectionKey, Failure> {
+fn prompt_key(prompt: &str) -> Result<ProtectionKey, Failure> {
     let mut typed = ask_password(prompt)?;
     key("the entered key", std::mem::take(&mut *typed).into_bytes().into())
 }
@@ -75,27 +76,27 @@ fn key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, Failure> 
     ProtectionKey::new(bytes).map_err(|e| Failure::Usage(format!("{name}: {e}")))
 }
 
-pub(super) fn run(command: IdentityCommand, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(command: IdentityCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
     let failed = |e: identity::IdentityError| Failure::Failed(e.to_string());
-    let (settings, crypto) = (unlocked(settings(&reach.place()?)?)?, crypto::production());
+    let (settings, crypto) = (with_identity_key(settings(&globals.config_path()?)?)?, crypto::production());
     let path = &settings.identity_file;
     let keys = identity::load(path, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
-    let (new, told) = match command {
+    let (new, message) = match command {
         IdentityCommand::Unprotect => (None, "is now unencrypted: anyone who can read it can impersonate this node"),
         IdentityCommand::Protect { key_file } => (
-            Some(chosen(key_file.as_deref(), "New key")?),
+            Some(new_passphrase(key_file.as_deref(), "New key")?),
             "is now encrypted: test the key with `symbolon config check` before you restart the node",
         ),
     };
     identity::rewrite(path, &keys, new.as_ref(), &crypto).map_err(failed)?;
-    print(&format!("{} {told}\n", path.display()))
+    print(&format!("{} {message}\n", path.display()))
 }
 
-/// A new key for a file that others may get hold of: from the file that `--key-file` names, or typed.
-pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
+/// Obtains a new encryption key from `--key-file` or a prompt, and rejects one that is too short.
+pub(super) fn new_passphrase(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
     let key = match key_file {
         Some(path) => read("--key-file", path)?,
-        None => twice(prompt)?,
+        None => prompt_new_key(prompt)?,
     };
     match key.is_short() {
         true => Err(Failure::Usage("the key is too short to resist guessing: use at least 12 bytes".into())),
@@ -103,13 +104,13 @@ pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<Protection
     }
 }
 
-/// The key of a file that exists: from the file that `--key-file` names, or typed.
-pub(super) fn given(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
-    key_file.map_or_else(|| typed(prompt), |path| read("--key-file", path))
+/// Obtains an existing file's key from `--key-file` or a prompt.
+pub(super) fn existing_passphrase(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
+    key_file.map_or_else(|| prompt_key(prompt), |path| read("--key-file", path))
 }
 
-/// A new key, typed twice at a terminal so that a slip locks nobody out.
-fn twice(prompt: &str) -> Result<ProtectionKey, Failure> {
+/// Prompts for a new key, twice at a terminal, so that a typo does not make the file unreadable.
+fn prompt_new_key(prompt: &str) -> Result<ProtectionKey, Failure> {
     let first = ask_password(prompt)?;
     if stdin().is_terminal() && first != ask_password("Repeat to confirm")? {
         return Err(Failure::Usage("the two entries do not match; nothing was changed".into()));

@@ -20,21 +20,23 @@ use super::init_acme::AcmeArgs;
 use super::{Failure, print};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::cluster::join;
-use symbolon_server::config::{self, Problem, Settings};
+use symbolon_server::config::{self, ConfigProblem, Settings};
 use symbolon_server::crypto::identity::{self, write_new};
 use symbolon_server::crypto::{password, provider as crypto};
 use symbolon_server::net::client::{Client, Trust};
-use symbolon_server::pki::authority::Authority;
+use symbolon_server::pki::authority::CertificateAuthority;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
-use symbolon_server::setup::new_node::{Basics, CLUSTER, NO_USERS, Pems, in_the_way, users_toml};
+use symbolon_server::setup::new_node::{
+    DEFAULT_CLUSTER_NAME, InitialConfig, NO_USERS, TlsFiles, conflicting_entry, users_toml,
+};
 
 /// The characters of a generated password: none that look alike.
-const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
+const PASSWORD_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// The longest wait for the inviting member to report the name of its cluster.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// Of 5 bits each.
-const PASSWORD_LETTERS: usize = 20;
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The length of a generated password. Each character has 5 bits of entropy.
+const PASSWORD_CHARS: usize = 20;
 
 #[derive(clap::Args)]
 pub(super) struct InitArgs {
@@ -96,7 +98,7 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     let like = args.like.as_ref().map(|other| super::settings(&other.join("symbolon.toml"))).transpose()?;
     let acme = args.acme.resolve(like.as_ref(), args.join.is_some())?;
     let config = symbolon_toml(args, &name, &shared) + &acme.section.text();
-    let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(refused)?;
+    let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(config_failure)?;
     shared.note += &args.acme.check(&settings)?;
     fs::create_dir_all(dir.join("tls")).map_err(failed(dir))?;
     acme.write_files(dir)?;
@@ -108,7 +110,7 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
 
     let keys = IdentityKeys::generate(&crypto);
     identity::create(&dir.join("identity.key"), &keys).map_err(|e| Failure::Failed(e.to_string()))?;
-    let (cluster, cluster_key) = belonging(args, &keys, &crypto)?;
+    let (cluster, cluster_key) = initial_membership(args, &keys, &crypto)?;
     if let Some(cluster) = cluster {
         let path = dir.join("identity.cluster");
         cluster.write(&path).map_err(failed(&path))?;
@@ -144,8 +146,8 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
 /// Rejects a directory that is in use, and a listen address from which no origin can be derived.
 fn check_arguments(args: &InitArgs) -> Result<(), Failure> {
     let dir = &args.dir;
-    super::place::check_free_for_init(dir)?;
-    if in_the_way(dir, &[]).is_some() {
+    super::locate::check_free_for_init(dir)?;
+    if conflicting_entry(dir, &[]).is_some() {
         return Err(Failure::Usage(format!(
             "{} is not empty: choose a new or empty directory, because init never overwrites files",
             dir.display()
@@ -163,12 +165,12 @@ fn check_arguments(args: &InitArgs) -> Result<(), Failure> {
 
 impl NewNode<'_> {
     fn text(&self) -> String {
-        let NewNode { name, id, shared: ClusterBasics { whose, note, .. }, .. } = self;
+        let NewNode { name, id, shared: ClusterBasics { users_note, note, .. }, .. } = self;
         let users = Zeroizing::new(match self.password.as_deref() {
             Some(password) => {
                 format!("User admin has the password {password} (shown only once; users.toml stores its hash).")
             }
-            None => whose.clone(),
+            None => users_note.clone(),
         });
         let cluster_key = Zeroizing::new(self.cluster_key.as_deref().map_or_else(String::new, |key| {
             format!(
@@ -201,7 +203,7 @@ impl NewNode<'_> {
 
 /// The cluster file of the new node, and the cluster key if it is new. The first node of a cluster gets a new cluster
 /// key, which is printed and never saved. With `--like`, the existing node signs the new node's membership statement.
-fn belonging(
+fn initial_membership(
     args: &InitArgs,
     keys: &IdentityKeys,
     crypto: &Crypto,
@@ -217,7 +219,7 @@ fn belonging(
         return Ok((Some(ClusterFile { key: key.public(), statements: vec![first] }), Some(secret)));
     };
     let failed = |problem: String| Failure::Usage(format!("--like: {problem}"));
-    let settings = super::identity::unlocked(super::settings(&other.join("symbolon.toml"))?)?;
+    let settings = super::identity::with_identity_key(super::settings(&other.join("symbolon.toml"))?)?;
     let Some(mut cluster) = ClusterFile::read(&settings.cluster_file()).map_err(|e| failed(e.to_string()))? else {
         return Ok((None, None));
     };
@@ -225,13 +227,13 @@ fn belonging(
     let member = member.map_err(|e| failed(e.to_string()))?;
     // A running node treats a statement in its name that is newer than its start as proof of a stolen identity. So this
     // one carries the earliest time at which statements count.
-    let made = Roster::of(cluster.key, &cluster.statements, crypto).since();
+    let signed_at = Roster::of(cluster.key, &cluster.statements, crypto).since();
     cluster.statements.push(Statement::sign(
         member.signer(),
         &cluster.key,
         (StatementKind::Admit, keys.node()),
         None,
-        made,
+        signed_at,
     ));
     Ok((Some(cluster), None))
 }
@@ -248,9 +250,10 @@ fn name(args: &InitArgs) -> Result<String, Failure> {
 }
 
 /// Problems of a configuration that is not written yet, so the message leaves out line numbers.
-fn refused(problems: Vec<Problem>) -> Failure {
-    let text =
-        |problem: &Problem| format!("{}: {}", problem.key.as_deref().unwrap_or("configuration"), problem.message);
+fn config_failure(problems: Vec<ConfigProblem>) -> Failure {
+    let text = |problem: &ConfigProblem| {
+        format!("{}: {}", problem.key.as_deref().unwrap_or("configuration"), problem.message)
+    };
     Failure::Usage(problems.iter().map(text).collect::<Vec<_>>().join("\n"))
 }
 
@@ -261,7 +264,7 @@ struct ClusterBasics {
     /// The users file.
     users: Option<Zeroizing<String>>,
     /// A sentence that tells the operator where the new node's users come from.
-    whose: String,
+    users_note: String,
     /// A note for the operator about the cluster's settings; may be empty.
     note: String,
 }
@@ -269,11 +272,18 @@ struct ClusterBasics {
 impl ClusterBasics {
     fn of(args: &InitArgs, name: &str) -> Result<ClusterBasics, Failure> {
         if let Some(invitation) = &args.join {
-            return ClusterBasics::of_inviter(args, invitation);
+            return ClusterBasics::from_inviter(args, invitation);
         }
         let Some(dir) = &args.like else {
-            let (cluster, issuer) = (args.cluster.clone().unwrap_or_else(|| CLUSTER.into()), args.issuer.clone());
-            return Ok(ClusterBasics { cluster, issuer, users: None, whose: String::new(), note: String::new() });
+            let (cluster, issuer) =
+                (args.cluster.clone().unwrap_or_else(|| DEFAULT_CLUSTER_NAME.into()), args.issuer.clone());
+            return Ok(ClusterBasics {
+                cluster,
+                issuer,
+                users: None,
+                users_note: String::new(),
+                note: String::new(),
+            });
         };
         let settings = super::settings(&dir.join("symbolon.toml"))?;
         if settings.node_name == name {
@@ -285,12 +295,16 @@ impl ClusterBasics {
             .map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?
             + "\n";
         Ok(ClusterBasics {
-            whose: format!(
+            users_note: format!(
                 "The users were copied from {}. They can sign in after `symbolon node bootstrap` has \
                  joined the nodes.",
                 dir.display()
             ),
-            note: if settings.issuer == settings.address { lone_issuer(&settings.issuer) } else { String::new() },
+            note: if settings.issuer == settings.address {
+                single_node_note(&settings.issuer)
+            } else {
+                String::new()
+            },
             cluster: settings.cluster_name,
             issuer: Some(settings.issuer),
             users: Some(users.into()),
@@ -298,24 +312,24 @@ impl ClusterBasics {
     }
 
     /// The settings that the inviting member publishes. They are verified when the new node joins, and it refuses to join if they are wrong.
-    fn of_inviter(args: &InitArgs, invitation: &str) -> Result<ClusterBasics, Failure> {
+    fn from_inviter(args: &InitArgs, invitation: &str) -> Result<ClusterBasics, Failure> {
         let Some(member) = join::member(invitation) else {
             return Err(Failure::Usage(
                 "--join: invalid invitation: run `symbolon node invite` on a member to create one".into(),
             ));
         };
-        let told = match (&args.cluster, &args.issuer) {
+        let info = match (&args.cluster, &args.issuer) {
             (Some(cluster), Some(issuer)) => (cluster.clone(), issuer.clone()),
-            _ => terms(&member).map_err(|problem| {
-                let right = "start that node, or pass the cluster's --issuer and --cluster explicitly";
-                Failure::Failed(format!("--join: {problem}: {right}"))
+            _ => fetch_cluster_info(&member).map_err(|problem| {
+                let remedy = "start that node, or pass the cluster's --issuer and --cluster explicitly";
+                Failure::Failed(format!("--join: {problem}: {remedy}"))
             })?,
         };
         Ok(ClusterBasics {
-            cluster: args.cluster.clone().unwrap_or(told.0),
-            issuer: Some(args.issuer.clone().unwrap_or(told.1)),
+            cluster: args.cluster.clone().unwrap_or(info.0),
+            issuer: Some(args.issuer.clone().unwrap_or(info.1)),
             users: Some(NO_USERS.to_owned().into()),
-            whose: "The node joins the cluster at its first start, and uses that cluster's users and cluster \
+            users_note: "The node joins the cluster at its first start, and uses that cluster's users and cluster \
              key. Invitations are valid for one hour."
                 .into(),
             note: String::new(),
@@ -324,24 +338,24 @@ impl ClusterBasics {
 }
 
 /// The name and the issuer of the cluster to which the member at this origin belongs.
-pub(super) fn terms(member: &str) -> Result<(String, String), String> {
-    let told = ask(member)?;
-    let issuer = told["issuer"].as_str().ok_or_else(|| format!("{member} did not report its issuer URL"))?;
-    Ok((told["cluster"].as_str().unwrap_or(CLUSTER).to_owned(), issuer.to_owned()))
+pub(super) fn fetch_cluster_info(member: &str) -> Result<(String, String), String> {
+    let info = fetch_node_info(member)?;
+    let issuer = info["issuer"].as_str().ok_or_else(|| format!("{member} did not report its issuer URL"))?;
+    Ok((info["cluster"].as_str().unwrap_or(DEFAULT_CLUSTER_NAME).to_owned(), issuer.to_owned()))
 }
 
 /// The public information of a member about itself and its cluster.
-fn ask(origin: &str) -> Result<Value, String> {
+fn fetch_node_info(origin: &str) -> Result<Value, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|e| e.to_string())?;
     runtime.block_on(async {
         let client = Client::trusting(Trust::Anybody, None)?;
-        let answer = tokio::time::timeout(PATIENCE, client.send(origin, ("GET", "/api/gossip/kem-info"), &[], None));
+        let answer = tokio::time::timeout(TIMEOUT, client.send(origin, ("GET", "/api/gossip/kem-info"), &[], None));
         let answer = answer.await.map_err(|_| format!("{origin} did not respond"))??;
         Ok(answer.success(origin)?.body)
     })
 }
 
-fn lone_issuer(issuer: &str) -> String {
+fn single_node_note(issuer: &str) -> String {
     format!(
         "Note: the issuer URL {issuer} is the address of one node. While that node is down, apps cannot \
          fetch\n\
@@ -355,23 +369,22 @@ fn lone_issuer(issuer: &str) -> String {
 
 /// A CA and a server certificate for development: P-256, valid for one year. The certificate covers the node's own
 /// addresses and the issuer.
-fn certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<Pems, Failure> {
+fn certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<TlsFiles, Failure> {
     let failed = |e: rcgen::Error| Failure::Failed(format!("cannot create the certificate: {e}"));
     let ca = match &args.like {
-        None => Authority::generate_at(SystemClock::default().now().wall).map_err(failed)?,
-        Some(other) => {
-            Authority::read(&other.join("tls")).map_err(|problem| Failure::Usage(format!("--like: {problem}")))?
-        }
+        None => CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?,
+        Some(other) => CertificateAuthority::read(&other.join("tls"))
+            .map_err(|problem| Failure::Usage(format!("--like: {problem}")))?,
     };
-    Pems::make(&ca, name, settings).map_err(failed)
+    TlsFiles::make(&ca, name, settings).map_err(failed)
 }
 
 fn generate_password(crypto: &Crypto) -> Zeroizing<String> {
-    let random = crypto.bytes::<PASSWORD_LETTERS>();
-    Zeroizing::new(random.iter().map(|byte| char::from(LETTERS[usize::from(byte % 32)])).collect())
+    let random = crypto.bytes::<PASSWORD_CHARS>();
+    Zeroizing::new(random.iter().map(|byte| char::from(PASSWORD_ALPHABET[usize::from(byte % 32)])).collect())
 }
 
 fn symbolon_toml(args: &InitArgs, name: &str, shared: &ClusterBasics) -> String {
     let (cluster, issuer, address) = (&*shared.cluster, shared.issuer.as_deref(), args.address.as_deref());
-    Basics { cluster, issuer, name, listen: args.listen, address, http: "" }.text()
+    InitialConfig { cluster, issuer, name, listen: args.listen, address, http: "" }.text()
 }

@@ -1,5 +1,5 @@
-//! The command line: arguments in, exit code out. Usage and configuration errors exit with 2, failures with 1, changes that too few
-//! nodes hold with 3, and questions whose answer is no with 4.
+//! Parses the command line, runs the command, and returns its exit code: 1 for a failure, 2 for a usage or
+//! configuration error, 3 for a change that replicated to too few peers, and 4 for a negative result.
 
 mod aliases;
 mod ask_password;
@@ -13,7 +13,7 @@ mod identity;
 mod init;
 mod init_acme;
 mod live;
-mod place;
+mod locate;
 mod reply;
 mod restore;
 mod serve;
@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::ask_password::{ask_new_password, ask_password};
-use symbolon_server::config::{self, Problem, Settings, docs};
+use symbolon_server::config::{self, ConfigProblem, Settings, docs};
 use symbolon_server::crypto::{password, provider as crypto};
 use symbolon_server::directory::kerberos;
 use symbolon_server::i18n as texts;
@@ -35,7 +35,7 @@ use symbolon_server::i18n as texts;
 #[command(name = "symbolon", version, arg_required_else_help = true, after_help = EXIT_CODES)]
 struct Cli {
     #[command(flatten)]
-    reach: live::Reach,
+    reach: live::GlobalArgs,
     #[command(subcommand)]
     command: Command,
 }
@@ -107,18 +107,18 @@ enum Failure {
     Usage(String),
     /// Anything else: exit code 1.
     Failed(String),
-    /// A change is made, and fewer nodes hold it than was asked for: exit code 3.
-    Lagging(String),
-    /// The command printed "no" as its answer to a question: exit code 4.
-    No,
+    /// The change was applied, but replicated to fewer peers than requested: exit code 3.
+    Unreplicated(String),
+    /// The command printed a negative result, such as denied access or pending changes: exit code 4.
+    Negative,
 }
 
 impl Failure {
-    /// What is said of it.
+    /// The error message, which is empty for a negative result.
     fn message(&self) -> &str {
         match self {
-            Failure::Usage(message) | Failure::Failed(message) | Failure::Lagging(message) => message,
-            Failure::No => "",
+            Failure::Usage(message) | Failure::Failed(message) | Failure::Unreplicated(message) => message,
+            Failure::Negative => "",
         }
     }
 }
@@ -137,44 +137,44 @@ pub fn run() -> ExitCode {
 
 fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
     match Cli::from_arg_matches(matches) {
-        Ok(Cli { reach, command }) => run_command(command, &reach),
+        Ok(Cli { reach: globals, command }) => run_command(command, &globals),
         // The commands of plain collections are not among those of `Cli`.
         Err(problem) => {
-            let reach = live::Reach::from_arg_matches(matches).ok();
-            reach.and_then(|reach| live::run_plain(matches, &reach)).unwrap_or_else(|| problem.exit())
+            let globals = live::GlobalArgs::from_arg_matches(matches).ok();
+            globals.and_then(|globals| live::run_plain(matches, &globals)).unwrap_or_else(|| problem.exit())
         }
     }
 }
 
 /// The whole command line, with all subcommands and aliases.
 pub fn command() -> clap::Command {
-    let mut whole = Cli::command().subcommands(live::plain_commands());
-    for (thing, verb, fields) in live::fields_of_commands() {
-        whole = whole
-            .mut_subcommand(thing, |thing| thing.mut_subcommand(verb, |verb| verb.after_long_help(fields.help())));
+    let mut root = Cli::command().subcommands(live::plain_commands());
+    for (noun, verb, fields) in live::fields_of_commands() {
+        root =
+            root.mut_subcommand(noun, |noun| noun.mut_subcommand(verb, |verb| verb.after_long_help(fields.help())));
     }
-    whole.mut_subcommands(|group| confirm::add_flags(aliases::add(group)))
+    root.mut_subcommands(|group| confirm::add_flags(aliases::add(group)))
 }
 
-fn run_command(command: Command, reach: &live::Reach) -> Result<(), Failure> {
+fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failure> {
     match command {
-        Command::Init(args) => init::run(&args, reach.json()),
+        Command::Init(args) => init::run(&args, globals.json()),
         Command::Serve(args) => serve::run(args),
-        Command::Setup { dir: Some(_) } if reach.config().is_some() => {
+        Command::Setup { dir: Some(_) } if globals.config().is_some() => {
             Err(Failure::Usage("--dir and --config each select a node: use only one".into()))
         }
-        Command::Setup { dir } => place::print_link(dir.or_else(|| Some(reach.config()?.parent()?.to_owned()))),
-        Command::Cluster(command) => cluster::run(command, reach),
-        Command::Certificate(command) => certificate::run(command, reach),
-        Command::Identity(command) => identity::run(command, reach),
-        Command::Backup(args) => backup::run(&args, reach),
-        Command::Restore(args) => restore::run(&args, reach),
+        Command::Setup { dir } => locate::print_link(dir.or_else(|| Some(globals.config()?.parent()?.to_owned()))),
+        Command::Cluster(command) => cluster::run(command, globals),
+        Command::Certificate(command) => certificate::run(command, globals),
+        Command::Identity(command) => identity::run(command, globals),
+        Command::Backup(args) => backup::run(&args, globals),
+        Command::Restore(args) => restore::run(&args, globals),
         Command::Config(ConfigCommand::Check { config }) => {
-            config_check::run(&config.map_or_else(|| reach.place(), Ok)?)
+            config_check::run(&config.map_or_else(|| globals.config_path(), Ok)?)
         }
         Command::Config(ConfigCommand::Docs) => print(&docs::markdown()),
-        Command::Config(ConfigCommand::Texts) => print(&texts::to_translate()),
-        Command::Live(command) => live::run(*command, reach),
+        Command::Config(ConfigCommand::Texts) => print(&texts::translation_template()),
+        Command::Live(command) => live::run(*command, globals),
         Command::Completions { shell } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut self::command(), "symbolon", &mut text);
@@ -185,7 +185,7 @@ fn run_command(command: Command, reach: &live::Reach) -> Result<(), Failure> {
             clap_mangen::Man::new(self::command()).render(&mut text).map_err(|e| Failure::Failed(e.to_string()))?;
             print(&String::from_utf8_lossy(&text))
         }
-        Command::Version if reach.json() => {
+        Command::Version if globals.json() => {
             print(&format!("{:#}\n", serde_json::json!({ "version": env!("CARGO_PKG_VERSION") })))
         }
         Command::Version => print(concat!("symbolon ", env!("CARGO_PKG_VERSION"), "\n")),
@@ -197,8 +197,8 @@ fn finish(outcome: Result<(), Failure>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(Failure::Usage(message)) => report(&message, 2),
         Err(Failure::Failed(message)) => report(&message, 1),
-        Err(Failure::Lagging(message)) => report(&message, 3),
-        Err(Failure::No) => ExitCode::from(4),
+        Err(Failure::Unreplicated(message)) => report(&message, 3),
+        Err(Failure::Negative) => ExitCode::from(4),
     }
 }
 
@@ -222,21 +222,21 @@ fn print(text: &str) -> Result<(), Failure> {
 
 /// The settings of the node whose configuration is at `path`, as commands on its machine see them.
 fn settings(path: &Path) -> Result<Settings, Failure> {
-    settings_in(path, place::environment(path)?)
+    settings_with_env(path, locate::environment(path)?)
 }
 
-/// The same with these variables.
-fn settings_in(path: &Path, environment: Vec<(String, String)>) -> Result<Settings, Failure> {
-    config::read(path, environment).map_err(|problems| unusable(&problems))
+/// Like [`settings`], with the given environment variables.
+fn settings_with_env(path: &Path, environment: Vec<(String, String)>) -> Result<Settings, Failure> {
+    config::read(path, environment).map_err(|problems| config_error(&problems))
 }
 
 /// The settings in the text of a configuration that will be stored at `path`.
-fn settings_of(path: &Path, text: &str) -> Result<Settings, Failure> {
-    config::parse(path, text, place::environment(path)?).map_err(|problems| unusable(&problems))
+fn parse_settings(path: &Path, text: &str) -> Result<Settings, Failure> {
+    config::parse(path, text, locate::environment(path)?).map_err(|problems| config_error(&problems))
 }
 
-fn unusable(problems: &[Problem]) -> Failure {
-    Failure::Usage(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))
+fn config_error(problems: &[ConfigProblem]) -> Failure {
+    Failure::Usage(problems.iter().map(ConfigProblem::to_string).collect::<Vec<_>>().join("\n"))
 }
 
 /// The variables that set options.

@@ -9,9 +9,9 @@ use symbolon_server::runtime::ports::Clock;
 
 /// A clock that is a given number of minutes ahead.
 #[derive(Default)]
-pub struct Ahead(SystemClock, pub AtomicU64);
+pub struct OffsetClock(SystemClock, pub AtomicU64);
 
-impl Clock for Ahead {
+impl Clock for OffsetClock {
     fn now(&self) -> Now {
         let (now, ahead) = (self.0.now(), Duration::from_secs(60 * self.1.load(Ordering::SeqCst)));
         Now { tick: now.tick.after(ahead), wall: now.wall.after(ahead) }

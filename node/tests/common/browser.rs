@@ -6,22 +6,22 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::Value;
 
-use super::{Answer, FORM, World};
+use super::{FORM, TestNode, TestResponse};
 
 pub const ISSUER: &str = "https://id.example";
 
 /// A browser with its cookies, on our pages.
 pub struct Browser<'a> {
-    pub world: &'a World,
+    pub world: &'a TestNode,
     pub cookies: BTreeMap<String, String>,
 }
 
 impl Browser<'_> {
-    pub fn new(world: &World) -> Browser<'_> {
+    pub fn new(world: &TestNode) -> Browser<'_> {
         Browser { world, cookies: BTreeMap::new() }
     }
 
-    pub async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> Answer {
+    pub async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> TestResponse {
         let cookies: Vec<String> = self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let request = request.header("host", "id.example").header("cookie", cookies.join("; "));
         let answer = self.world.send(request.body(Full::from(body)).expect("a request")).await;
@@ -36,17 +36,17 @@ impl Browser<'_> {
         answer
     }
 
-    pub async fn get(&mut self, path: &str) -> Answer {
+    pub async fn get(&mut self, path: &str) -> TestResponse {
         self.send(Request::get(path), String::new()).await
     }
 
-    pub async fn post(&mut self, path: &str, form: &[(&str, &str)]) -> Answer {
+    pub async fn post(&mut self, path: &str, form: &[(&str, &str)]) -> TestResponse {
         let request = Request::post(path).header("content-type", FORM).header("origin", ISSUER);
         self.send(request, serde_urlencoded::to_string(form).expect("pairs")).await
     }
 
     /// Submits a multipart form whose field `logo` has this file.
-    pub async fn upload(&mut self, path: &str, form: &[(&str, &str)], file: &str) -> Answer {
+    pub async fn upload(&mut self, path: &str, form: &[(&str, &str)], file: &str) -> TestResponse {
         let part = |name: &str, more: &str, value: &str| {
             format!("--boundary\r\nContent-Disposition: form-data; name=\"{name}\"{more}\r\n\r\n{value}\r\n")
         };
@@ -56,19 +56,19 @@ impl Browser<'_> {
         self.send(request.header("origin", ISSUER), body).await
     }
 
-    pub async fn json(&mut self, path: &str, body: Value) -> Answer {
+    pub async fn json(&mut self, path: &str, body: Value) -> TestResponse {
         let request = Request::post(path).header("content-type", "application/json").header("origin", ISSUER);
         self.send(request, body.to_string()).await
     }
 
     /// Submits the password step of a sign-in for the account page.
-    pub async fn password(&mut self, user: &str) -> Answer {
+    pub async fn password(&mut self, user: &str) -> TestResponse {
         let form = [("request", "to=/ui/account"), ("username", user), ("password", "alice123")];
         self.post("/ui/sign-in", &form).await
     }
 }
 
-pub fn html(answer: &Answer) -> String {
+pub fn html(answer: &TestResponse) -> String {
     String::from_utf8(answer.body.to_vec()).expect("text")
 }
 

@@ -1,4 +1,5 @@
-//! A node in this process, made by the real `init`, with a client of its own. Everything on loopback, at port 0.
+//! Shared test fixtures: an in-process node created by the real `init`, and an HTTP client for it. All listeners use
+//! ephemeral loopback ports.
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
 pub mod ahead;
@@ -24,12 +25,14 @@ use hyper_util::rt::TokioIo;
 use rustix::pty::{OpenptFlags, grantpt, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
-use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
+use symbolon_core::replica::{RecoveredRows, Row, StoreVerifier, WriteId};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::net::dial::Stream;
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::node::{Node, production};
-use symbolon_server::runtime::ports::{DiskSpace, Past, Pending, Ports, Report, Storage, Store, StoreError};
+use symbolon_server::runtime::ports::{
+    AuditSearch, BoxFuture, DiskSpace, Ports, Storage, Store, StoreError, StoreReport,
+};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -37,10 +40,10 @@ use tokio_rustls::TlsConnector;
 
 pub use ports::free_address;
 
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const FORM: &str = "application/x-www-form-urlencoded";
 
-/// alice, whose password is alice123, and bob with the same one, who is no admin.
+/// The administrator alice and the regular user bob. Both have the password alice123.
 const USERS: &str = r#"
 [[user]]
 name = "alice"
@@ -69,11 +72,11 @@ pub fn at(dir: &Path, name: &str) -> String {
 /// Runs the real command; one that does not end is killed, so that a test fails instead of hanging.
 pub fn symbolon(arguments: &[&str]) -> std::process::Output {
     let mut command = Command::new("timeout");
-    command.arg(PATIENCE.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
+    command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
     command.output().expect("coreutils has timeout")
 }
 
-/// A node of its own process; killed when dropped.
+/// A node running as a child process, which is killed on drop.
 pub struct Process(pub Child);
 
 impl Drop for Process {
@@ -99,23 +102,23 @@ pub fn settings(dir: &Path, environment: &[(&str, &str)]) -> Settings {
 }
 
 /// A running node, and a client that calls it.
-pub struct World {
+pub struct TestNode {
     pub dir: TempDir,
     pub settings: Settings,
     pub node: Node,
-    pub gate: Arc<Gate>,
+    pub gate: Arc<WriteGate>,
     cookie: Mutex<Option<String>>,
 }
 
-/// One answer.
+/// An HTTP response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct TestResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Bytes,
 }
 
-impl Answer {
+impl TestResponse {
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|e| panic!("{e}: {self:?}"))
     }
@@ -125,65 +128,65 @@ impl Answer {
     }
 
     #[track_caller]
-    pub fn expect(self, status: u16) -> Answer {
+    pub fn expect(self, status: u16) -> TestResponse {
         assert_eq!(self.status, status, "{self:?}");
         self
     }
 
     /// Asserts the status and the stable name of an error.
     #[track_caller]
-    pub fn error(self, status: u16, name: &str) -> Answer {
+    pub fn error(self, status: u16, name: &str) -> TestResponse {
         let answer = self.expect(status);
         assert_eq!(answer.json()["error"], name, "{answer:?}");
         answer
     }
 }
 
-impl World {
+impl TestNode {
     /// A node over TLS.
-    pub async fn start() -> World {
-        World::of(directory(), &[]).await
+    pub async fn start() -> TestNode {
+        TestNode::start_in(directory(), &[]).await
     }
 
     /// A node over plain HTTP.
-    pub async fn plain() -> World {
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await
+    pub async fn plain() -> TestNode {
+        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await
     }
 
-    pub async fn of(dir: TempDir, environment: &[(&str, &str)]) -> World {
-        let world = World::begin(dir, environment, Gate::default()).await;
+    pub async fn start_in(dir: TempDir, environment: &[(&str, &str)]) -> TestNode {
+        let world = TestNode::spawn(dir, environment, WriteGate::default()).await;
         world.ready().await;
         world
     }
 
     /// A node over plain HTTP that peers can reach, with alice logged in.
-    pub async fn member() -> World {
+    pub async fn member() -> TestNode {
         let listen = free_address().to_string();
         let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__LISTEN", &*listen)];
-        let world = World::of(directory(), &environment).await;
+        let world = TestNode::start_in(directory(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     }
 
     /// Starts a node without waiting until it is ready.
-    pub async fn begin(dir: TempDir, environment: &[(&str, &str)], gate: Gate) -> World {
-        World::begin_on(dir, environment, gate, |_| ()).await
+    pub async fn spawn(dir: TempDir, environment: &[(&str, &str)], gate: WriteGate) -> TestNode {
+        TestNode::spawn_with(dir, environment, gate, |_| ()).await
     }
 
     /// Like `begin`, with other implementations of the port traits than in production.
-    pub async fn begin_on(
+    pub async fn spawn_with(
         dir: TempDir,
         environment: &[(&str, &str)],
-        gate: Gate,
+        gate: WriteGate,
         change: impl FnOnce(&mut Ports),
-    ) -> World {
+    ) -> TestNode {
         let settings = settings(dir.path(), environment);
         let mut ports: Ports = production(&settings).expect("ports");
         change(&mut ports);
         let gate = Arc::new(gate);
         ports.storage = Arc::new(GatedStorage { storage: ports.storage, gate: gate.clone() });
         let node = Node::start(&settings, ports).await.expect("it starts");
-        World { dir, settings, node, gate, cookie: Mutex::default() }
+        TestNode { dir, settings, node, gate, cookie: Mutex::default() }
     }
 
     pub async fn ready(&self) {
@@ -192,11 +195,11 @@ impl World {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, ready).await.expect("a lone node gets ready");
+        tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("a lone node gets ready");
     }
 
     /// Pins another node here, as an administrator who is logged in.
-    pub async fn pin(&self, other: &World) {
+    pub async fn pin(&self, other: &TestNode) {
         let mut seed = other.get("/api/gossip/kem-info").await.expect(200).json();
         let fields = ["node_id", "kem_public_key_der", "gossip_signing_pub_key_der", "address"];
         seed.as_object_mut().expect("an object").retain(|name, _| fields.contains(&&**name));
@@ -207,7 +210,7 @@ impl World {
     /// Stops the node, and hands back its directory.
     pub async fn stop(self) -> TempDir {
         self.node.stop();
-        tokio::time::timeout(PATIENCE, self.node.ended()).await.expect("in time").expect("without a fault");
+        tokio::time::timeout(TEST_TIMEOUT, self.node.ended()).await.expect("in time").expect("without a fault");
         self.dir
     }
 
@@ -226,7 +229,7 @@ impl World {
         Box::new(TlsConnector::from(trust).connect(name, stream).await.expect("a handshake"))
     }
 
-    pub async fn send(&self, mut request: Request<Full<Bytes>>) -> Answer {
+    pub async fn send(&self, mut request: Request<Full<Bytes>>) -> TestResponse {
         let exchange = async {
             let (mut sender, connection) = http1::handshake(TokioIo::new(self.connect().await)).await.expect("HTTP");
             tokio::spawn(connection);
@@ -235,17 +238,17 @@ impl World {
             let response = sender.send_request(request).await.expect("an answer");
             let (head, body) = response.into_parts();
             let body = body.collect().await.expect("a body").to_bytes();
-            Answer { status: head.status.as_u16(), headers: head.headers, body }
+            TestResponse { status: head.status.as_u16(), headers: head.headers, body }
         };
-        tokio::time::timeout(PATIENCE, exchange).await.expect("in time")
+        tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("in time")
     }
 
-    pub async fn get(&self, path: &str) -> Answer {
+    pub async fn get(&self, path: &str) -> TestResponse {
         self.send(Request::get(path).body(Full::default()).expect("a request")).await
     }
 
     /// Posts a form, with an Authorization header if one is given.
-    pub async fn form(&self, path: &str, authorization: Option<&str>, form: &str) -> Answer {
+    pub async fn form(&self, path: &str, authorization: Option<&str>, form: &str) -> TestResponse {
         let mut request = Request::post(path).header(CONTENT_TYPE, FORM);
         if let Some(value) = authorization {
             request = request.header("authorization", value);
@@ -254,7 +257,7 @@ impl World {
     }
 
     /// Sends a JSON request with the session of the last log-in.
-    pub async fn json(&self, method: &str, path: &str, body: Option<Value>) -> Answer {
+    pub async fn json(&self, method: &str, path: &str, body: Option<Value>) -> TestResponse {
         let mut request = Request::builder().method(method).uri(path);
         if let Some(cookie) = self.cookie.lock().expect("no panic").as_deref() {
             request = request.header(COOKIE, cookie);
@@ -270,7 +273,7 @@ impl World {
     }
 
     /// Logs in, and keeps the cookie.
-    pub async fn login(&self, user: &str, password: &str) -> Answer {
+    pub async fn login(&self, user: &str, password: &str) -> TestResponse {
         let answer =
             self.json("POST", "/api/auth/login", Some(json!({ "username": user, "password": password }))).await;
         if answer.status == 200 {
@@ -291,21 +294,21 @@ impl World {
 
 /// A gate that holds back disk writes while it is shut.
 #[derive(Default)]
-pub struct Gate {
+pub struct WriteGate {
     held: Mutex<Option<Vec<(WriteId, Vec<Row>)>>>,
     store: Mutex<Option<Arc<dyn Store + Sync>>>,
-    reports: Mutex<Option<mpsc::UnboundedSender<Report>>>,
+    reports: Mutex<Option<mpsc::UnboundedSender<StoreReport>>>,
 }
 
 struct GatedStorage {
     storage: Arc<dyn Storage>,
-    gate: Arc<Gate>,
+    gate: Arc<WriteGate>,
 }
 
 /// The real store behind a mutex, since the gate passes on what it held from another task.
-struct Inner(Mutex<Option<Box<dyn Store>>>);
+struct SharedStore(Mutex<Option<Box<dyn Store>>>);
 
-impl Inner {
+impl SharedStore {
     fn with(&self, act: impl FnOnce(&dyn Store)) {
         if let Some(store) = self.0.lock().expect("no panic").as_deref() {
             act(store);
@@ -313,7 +316,7 @@ impl Inner {
     }
 }
 
-impl Store for Inner {
+impl Store for SharedStore {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         self.with(|store| store.commit(id, batch));
     }
@@ -322,42 +325,42 @@ impl Store for Inner {
         self.with(|store| store.note(row));
     }
 
-    fn noted(&self) -> Pending<()> {
+    fn noted(&self) -> BoxFuture<()> {
         self.0.lock().expect("no panic").as_deref().expect("it is open").noted()
     }
 
-    fn scrub(&self, auditor: Auditor) {
+    fn scrub(&self, auditor: StoreVerifier) {
         self.with(|store| store.scrub(auditor));
     }
 
-    fn close(self: Box<Self>) -> Pending<()> {
+    fn close(self: Box<Self>) -> BoxFuture<()> {
         unreachable!("the gate closes what is inside")
     }
 }
 
-struct Gated {
-    inner: Arc<Inner>,
-    gate: Arc<Gate>,
+struct GatedStore {
+    inner: Arc<SharedStore>,
+    gate: Arc<WriteGate>,
 }
 
-impl Gate {
+impl WriteGate {
     pub fn shut(&self) {
         *self.held.lock().expect("no panic") = Some(Vec::new());
     }
 
-    /// Writes that are held back.
-    pub fn holds(&self) -> usize {
+    /// The number of blocked writes.
+    pub fn blocked_writes(&self) -> usize {
         self.held.lock().expect("no panic").as_ref().map_or(0, Vec::len)
     }
 
     /// Reports a disk failure to the driver.
     pub fn fail(&self) {
         let reports = self.reports.lock().expect("no panic").clone().expect("a store is open");
-        reports.send(Report::Failed("no space left on device".into())).expect("the driver listens");
+        reports.send(StoreReport::Failed("no space left on device".into())).expect("the driver listens");
     }
 
     /// Opens the gate and drops the held writes, as a failed disk does.
-    pub fn forget(&self) {
+    pub fn discard_writes(&self) {
         *self.held.lock().expect("no panic") = None;
     }
 
@@ -369,12 +372,15 @@ impl Gate {
 }
 
 impl Storage for GatedStorage {
-    fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
+    fn open(
+        &self,
+        reports: mpsc::UnboundedSender<StoreReport>,
+    ) -> Result<(Box<dyn Store>, RecoveredRows), StoreError> {
         *self.gate.reports.lock().expect("no panic") = Some(reports.clone());
         let (store, recovered) = self.storage.open(reports)?;
-        let inner = Arc::new(Inner(Mutex::new(Some(store))));
+        let inner = Arc::new(SharedStore(Mutex::new(Some(store))));
         *self.gate.store.lock().expect("no panic") = Some(inner.clone());
-        Ok((Box::new(Gated { inner, gate: self.gate.clone() }), recovered))
+        Ok((Box::new(GatedStore { inner, gate: self.gate.clone() }), recovered))
     }
 
     fn audit_log(&self) -> Result<Option<Box<dyn symbolon_server::runtime::ports::AuditLog>>, StoreError> {
@@ -385,7 +391,7 @@ impl Storage for GatedStorage {
         self.storage.set_aside()
     }
 
-    fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
+    fn past(&self, past: &AuditSearch) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
         self.storage.past(past)
     }
 
@@ -394,7 +400,7 @@ impl Storage for GatedStorage {
     }
 }
 
-impl Store for Gated {
+impl Store for GatedStore {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         match self.gate.held.lock().expect("no panic").as_mut() {
             Some(held) => held.push((id, batch)),
@@ -406,15 +412,15 @@ impl Store for Gated {
         self.inner.note(row);
     }
 
-    fn noted(&self) -> Pending<()> {
+    fn noted(&self) -> BoxFuture<()> {
         self.inner.noted()
     }
 
-    fn scrub(&self, auditor: Auditor) {
+    fn scrub(&self, auditor: StoreVerifier) {
         self.inner.scrub(auditor);
     }
 
-    fn close(self: Box<Self>) -> Pending<()> {
+    fn close(self: Box<Self>) -> BoxFuture<()> {
         let store = self.inner.0.lock().expect("no panic").take().expect("it is closed once");
         store.close()
     }

@@ -11,13 +11,13 @@ const PORTS: Range<u16> = 61_000..65_500;
 const BLOCK: u16 = 20;
 
 /// The blocks of ports that this process has reserved.
-struct Reserved {
+struct ReservedPorts {
     /// A UDP socket on the first port of each block keeps other test processes from taking the block.
     locks: Vec<UdpSocket>,
     unused: Range<u16>,
 }
 
-static RESERVED: Mutex<Reserved> = Mutex::new(Reserved { locks: Vec::new(), unused: 0..0 });
+static RESERVED: Mutex<ReservedPorts> = Mutex::new(ReservedPorts { locks: Vec::new(), unused: 0..0 });
 
 /// An address that nobody listens on, and that no other test uses.
 pub fn free_address() -> SocketAddr {

@@ -9,25 +9,25 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use super::{PATIENCE, Process, at, free_address};
+use super::{Process, TEST_TIMEOUT, at, free_address};
 
 const SLAPD: &str = "/usr/sbin/slapd";
 const SLAPADD: &str = "/usr/sbin/slapadd";
 /// The DN and the password with which nodes bind.
 pub const READER: (&str, &str) = ("cn=node,dc=example,dc=org", "reads names");
 
-/// A server that runs.
+/// A running slapd process.
 pub struct Slapd {
     dir: TempDir,
     process: Option<Process>,
-    /// With TLS from the beginning.
+    /// For connections with implicit TLS (`ldaps`).
     pub ldaps: String,
-    /// With TLS on request.
+    /// For connections that use StartTLS.
     pub ldap: String,
 }
 
 /// Returns whether tests with a directory can run here, and prints a notice otherwise.
-pub fn is_here() -> bool {
+pub fn is_available() -> bool {
     let is_here = Path::new(SLAPD).exists();
     assert!(
         is_here || std::env::var_os("SYMBOLON_REQUIRE_SLAPD").is_none(),
@@ -50,13 +50,13 @@ impl Slapd {
         let [ldaps, ldap] = ["ldaps", "ldap"].map(|scheme| format!("{scheme}://{}", free_address()));
         let mut slapd = Slapd { dir, process: None, ldaps, ldap };
         slapd.configure("");
-        slapd.hold(entries);
+        slapd.replace_entries(entries);
         slapd
     }
 
     /// Restarts the server with its existing entries.
     #[allow(clippy::disallowed_methods, reason = "a real process is waited for in real time")]
-    pub fn go_on(&mut self) {
+    pub fn restart(&mut self) {
         let log = std::fs::File::create(self.dir.path().join("log")).expect("our directory");
         let mut command = Command::new(SLAPD);
         // With -d slapd stays in the foreground, so it ends when it is killed.
@@ -67,7 +67,7 @@ impl Slapd {
         let is_there = |url: &str| TcpStream::connect(url.split_once("://").expect("a URL").1).is_ok();
         while !is_there(&self.ldaps) || !is_there(&self.ldap) {
             let log = std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
-            assert!(since.elapsed() < PATIENCE, "slapd does not listen: {log}");
+            assert!(since.elapsed() < TEST_TIMEOUT, "slapd does not listen: {log}");
             std::thread::sleep(Duration::from_millis(20));
         }
     }
@@ -100,8 +100,8 @@ impl Slapd {
         path
     }
 
-    /// Gives the server these entries in the place of all others, and starts it.
-    pub fn hold(&mut self, entries: &str) {
+    /// Replaces all entries with these, and starts the server.
+    pub fn replace_entries(&mut self, entries: &str) {
         self.stop();
         let home = self.dir.path();
         std::fs::remove_dir_all(home.join("data")).ok();
@@ -112,7 +112,7 @@ impl Slapd {
         let added = add.args(["-q", "-f", &at(home, "slapd.conf"), "-l", &at(home, "entries.ldif")]).output();
         let added = added.expect("it comes with slapd");
         assert!(added.status.success(), "{}", String::from_utf8_lossy(&added.stderr));
-        self.go_on();
+        self.restart();
     }
 }
 

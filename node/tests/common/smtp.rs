@@ -1,5 +1,4 @@
-//! A mail server on loopback that behaves as a test wants it to. It stores the mails that it accepts, and delivers
-//! nothing.
+//! A mock SMTP server on loopback with configurable behavior. It stores accepted messages and never delivers them.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -15,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_rustls::TlsAcceptor;
 
-use super::PATIENCE;
+use super::TEST_TIMEOUT;
 
 /// The user name and the password that this mail server accepts.
 pub const ACCOUNT: (&str, &str) = ("login@example.org", "a secret of the post");
@@ -39,22 +38,22 @@ pub enum AfterDot {
     AcceptAndHangUp,
 }
 
-/// What the server does.
+/// The configurable behavior of the mock server.
 #[derive(Clone, Copy)]
-pub struct Manners {
+pub struct SmtpBehavior {
     pub tls: Tls,
-    /// Takes mails only from [`ACCOUNT`].
+    /// Requires authentication as [`ACCOUNT`].
     pub asks_password: bool,
     /// The number of mails that the server defers, as in greylisting.
     pub puts_off: usize,
-    /// Never says a word.
+    /// Accepts connections but never responds.
     pub is_silent: bool,
     pub offers_utf8: bool,
     pub after_dot: AfterDot,
 }
 
-/// A polite server without TLS.
-pub const PLAIN: Manners = Manners {
+/// A well-behaved server without TLS.
+pub const PLAIN: SmtpBehavior = SmtpBehavior {
     tls: Tls::Never,
     asks_password: false,
     puts_off: 0,
@@ -65,14 +64,14 @@ pub const PLAIN: Manners = Manners {
 
 /// A mail that arrived.
 #[derive(Debug)]
-pub struct Arrived {
+pub struct ReceivedMail {
     pub from: String,
     pub to: String,
     pub text: String,
     pub over_tls: bool,
 }
 
-impl Arrived {
+impl ReceivedMail {
     /// The value of a header, including its continuation lines.
     pub fn header(&self, name: &str) -> String {
         let head = self.text.split("\r\n\r\n").next().expect("a head").replace("\r\n ", " ");
@@ -115,8 +114,8 @@ fn decoded(part: &str) -> String {
 /// A server that runs until the test ends.
 pub struct Smtp {
     pub address: SocketAddr,
-    manners: Manners,
-    arrived: mpsc::UnboundedReceiver<Arrived>,
+    manners: SmtpBehavior,
+    arrived: mpsc::UnboundedReceiver<ReceivedMail>,
     control: Arc<Control>,
 }
 
@@ -129,20 +128,20 @@ struct Control {
 
 impl Smtp {
     /// Starts the server with the certificate that `symbolon init` made in this directory.
-    pub async fn start(tls: &Path, manners: Manners) -> Smtp {
+    pub async fn start(tls: &Path, behavior: SmtpBehavior) -> Smtp {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("it is bound");
         let config =
             tls::server(&tls.join("server.pem"), &tls.join("server.key")).expect("a certificate").config.clone();
         let (sender, arrived) = mpsc::unbounded_channel();
-        let puts_off = Arc::new(AtomicUsize::new(manners.puts_off));
+        let puts_off = Arc::new(AtomicUsize::new(behavior.puts_off));
         let control = Arc::new(Control { token: Mutex::default(), releases: Semaphore::new(0) });
         let shared = control.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let acceptor = TlsAcceptor::from(config.clone());
                 let session = Session {
-                    manners,
+                    manners: behavior,
                     acceptor,
                     puts_off: puts_off.clone(),
                     arrived: sender.clone(),
@@ -152,7 +151,7 @@ impl Smtp {
                 tokio::spawn(async move { session.serve(stream).await.ok() });
             }
         });
-        Smtp { address, manners, arrived, control }
+        Smtp { address, manners: behavior, arrived, control }
     }
 
     pub fn accept_token(&self, token: &str) {
@@ -164,14 +163,14 @@ impl Smtp {
         self.control.releases.add_permits(count);
     }
 
-    /// As `mail.server` has it.
+    /// The server's URL, in the format of the `mail.server` option.
     pub fn url(&self) -> String {
         format!("{}://{}", if self.manners.tls == Tls::FromTheStart { "smtps" } else { "smtp" }, self.address)
     }
 
     /// The next mail.
-    pub async fn next(&mut self) -> Arrived {
-        let next = tokio::time::timeout(PATIENCE, self.arrived.recv()).await;
+    pub async fn next(&mut self) -> ReceivedMail {
+        let next = tokio::time::timeout(TEST_TIMEOUT, self.arrived.recv()).await;
         next.expect("a mail in time").expect("the server runs")
     }
 
@@ -182,10 +181,10 @@ impl Smtp {
 }
 
 struct Session {
-    manners: Manners,
+    manners: SmtpBehavior,
     acceptor: TlsAcceptor,
     puts_off: Arc<AtomicUsize>,
-    arrived: mpsc::UnboundedSender<Arrived>,
+    arrived: mpsc::UnboundedSender<ReceivedMail>,
     control: Arc<Control>,
 }
 
@@ -235,7 +234,7 @@ impl Session {
                 "DATA" => {
                     stream.write_all(b"354 Go on\r\n").await?;
                     let text = read_text(&mut stream).await?;
-                    self.arrived.send(Arrived { from: from.clone(), to: to.clone(), text, over_tls }).ok();
+                    self.arrived.send(ReceivedMail { from: from.clone(), to: to.clone(), text, over_tls }).ok();
                     let Some(reply) = self.after_dot(&mut stream).await? else { return Ok(()) };
                     reply
                 }

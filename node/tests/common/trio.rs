@@ -1,4 +1,5 @@
-//! Three real nodes that are one cluster, each a process with its own database, and the commands that ask them.
+//! A cluster of three real nodes, each with its own process and database, and helpers for running commands against
+//! them.
 
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
@@ -8,10 +9,10 @@ use serde_json::{Value, json};
 use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
-use super::{PATIENCE, Process, at, directory, free_address, symbolon};
+use super::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon};
 
 /// Three nodes that are one cluster.
-pub struct Trio {
+pub struct TestCluster {
     pub dir: TempDir,
     pub nodes: [Option<Process>; 3],
 }
@@ -19,7 +20,7 @@ pub struct Trio {
 /// Runs a command with this standard input.
 pub fn with_input(arguments: &[&str], input: &str) -> Output {
     let mut command = Command::new("timeout");
-    command.arg(PATIENCE.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
+    command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("coreutils has timeout");
     child.stdin.take().expect("it is piped").write_all(input.as_bytes()).ok();
@@ -30,13 +31,13 @@ pub fn with_input(arguments: &[&str], input: &str) -> Output {
 pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !holds() {
-        assert!(begin.elapsed() < PATIENCE, "in time: {what}");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "in time: {what}");
         std::thread::sleep(Duration::from_millis(50));
     }
 }
 
-impl Trio {
-    pub fn start() -> Trio {
+impl TestCluster {
+    pub fn start() -> TestCluster {
         let dir = directory();
         let mut origins = Vec::new();
         for name in ["n1", "n2", "n3"] {
@@ -48,7 +49,7 @@ impl Trio {
         }
         // The template is never served, so the first node imports the users in its place.
         std::fs::remove_file(dir.path().join("n1/identity.imports")).expect("init wrote it");
-        let mut trio = Trio { dir, nodes: [None, None, None] };
+        let mut trio = TestCluster { dir, nodes: [None, None, None] };
         (0..3).for_each(|node| trio.serve(node));
         let ca = at(trio.dir.path(), "node/tls/ca.pem");
         let mut arguments = vec!["cluster", "bootstrap", "--user", "alice", "--ca", &ca];
@@ -66,7 +67,7 @@ impl Trio {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &self.config(node)]).stdout(Stdio::null()).stderr(Stdio::null());
         self.nodes[node] = Some(Process(command.spawn().expect("the binary runs")));
-        eventually("the node answers", || self.ask(node, &["status"], "").status.success());
+        eventually("the node answers", || self.run(node, &["status"], "").status.success());
     }
 
     pub fn stop(&mut self, node: usize) {
@@ -74,15 +75,15 @@ impl Trio {
     }
 
     /// Runs a command at a node, with JSON as its answer.
-    pub fn ask(&self, node: usize, arguments: &[&str], input: &str) -> Output {
+    pub fn run(&self, node: usize, arguments: &[&str], input: &str) -> Output {
         let config = self.config(node);
         with_input(&[&["--config", &config, "--json"], arguments].concat(), input)
     }
 
     /// Runs a command that must end with this exit code, and returns its output.
     #[track_caller]
-    pub fn ends(&self, node: usize, arguments: &[&str], input: &str, code: i32) -> Value {
-        let output = self.ask(node, arguments, input);
+    pub fn run_expecting(&self, node: usize, arguments: &[&str], input: &str, code: i32) -> Value {
+        let output = self.run(node, arguments, input);
         let error = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {error}");
         match code {

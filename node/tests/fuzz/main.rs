@@ -21,7 +21,7 @@ fn corpus() -> PathBuf {
 }
 
 /// The inputs of a target in the repository, by their paths.
-fn kept(target: &Target) -> Vec<(String, Vec<u8>)> {
+fn corpus_inputs(target: &Target) -> Vec<(String, Vec<u8>)> {
     let Ok(files) = fs::read_dir(corpus().join(target.name)) else { return Vec::new() };
     let mut paths: Vec<PathBuf> = files.map(|file| file.expect("our directory").path()).collect();
     paths.sort();
@@ -38,9 +38,9 @@ fn check(target: &Target, origin: &str, input: &[u8]) -> bool {
 }
 
 #[test]
-fn what_was_found_once_is_held_for_ever() {
+fn corpus_inputs_violate_no_invariant() {
     for target in TARGETS {
-        for (path, input) in kept(target) {
+        for (path, input) in corpus_inputs(target) {
             check(target, &path, &input);
         }
     }
@@ -61,12 +61,12 @@ fn examples_are_accepted() {
 }
 
 #[test]
-fn what_is_nearly_an_example_breaks_no_promise() {
+fn mutated_examples_violate_no_invariant() {
     std::thread::scope(|scope| {
         for target in TARGETS {
             scope.spawn(|| {
                 let mut inputs = (target.seeds)();
-                inputs.extend(kept(target).into_iter().map(|(_, input)| input));
+                inputs.extend(corpus_inputs(target).into_iter().map(|(_, input)| input));
                 let mut mutator = Mutator::new(target.name);
                 for turn in 0..MUTATIONS {
                     check(target, &format!("mutation {turn}"), &mutator.next(&inputs));
@@ -93,6 +93,6 @@ fn the_corpus_is_small_and_belongs_to_targets() {
 
 #[test]
 fn each_collection_with_a_type_has_its_target() {
-    let kinds = symbolon_core::state::TABLE.iter().filter(|kind| !kind.name.ends_with("_statuses"));
+    let kinds = symbolon_core::state::COLLECTIONS.iter().filter(|kind| !kind.name.ends_with("_statuses"));
     assert_eq!(targets::COLLECTIONS, kinds.count(), "add the type to MEMBERS in targets/members.rs");
 }

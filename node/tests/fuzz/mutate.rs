@@ -1,15 +1,15 @@
-//! Inputs that are nearly right: examples with a few changes, the same ones in every run.
+//! Generates almost valid inputs by applying a few deterministic mutations to valid examples.
 
 use symbolon_core::crypto::Random;
 use symbolon_core::crypto::soft::SeededRandom;
 
 /// Boundary values that tend to break lengths and counts.
-const EDGES: [u8; 8] = [0, 1, 0x17, 0x18, 0x7f, 0x80, 0xfb, 0xff];
+const BOUNDARY_BYTES: [u8; 8] = [0, 1, 0x17, 0x18, 0x7f, 0x80, 0xfb, 0xff];
 
 pub struct Mutator(SeededRandom);
 
 impl Mutator {
-    /// Another name gives other inputs.
+    /// Creates a mutator seeded from `name`.
     pub fn new(name: &str) -> Mutator {
         let mut seed = [0; 32];
         seed.iter_mut().zip(name.bytes()).for_each(|(place, letter)| *place = letter);
@@ -28,11 +28,11 @@ impl Mutator {
         for _ in 0..=self.below(4) {
             let at = self.below(input.len());
             match self.below(7) {
-                _ if input.is_empty() => input.push(EDGES[self.below(EDGES.len())]),
+                _ if input.is_empty() => input.push(BOUNDARY_BYTES[self.below(BOUNDARY_BYTES.len())]),
                 0 => input[at] ^= 1 << self.below(8),
-                1 => input[at] = EDGES[self.below(EDGES.len())],
+                1 => input[at] = BOUNDARY_BYTES[self.below(BOUNDARY_BYTES.len())],
                 2 => input.truncate(at),
-                3 => input.insert(at, EDGES[self.below(EDGES.len())]),
+                3 => input.insert(at, BOUNDARY_BYTES[self.below(BOUNDARY_BYTES.len())]),
                 4 => drop(input.drain(at..(at + 1 + self.below(8)).min(input.len()))),
                 5 => {
                     let again = input[at..(at + 1 + self.below(32)).min(input.len())].to_vec();

@@ -41,7 +41,7 @@ fn files(path: &Path) -> Vec<String> {
 }
 
 fn rows_brought_up(path: &Path) -> Vec<Row> {
-    let mut rows: Vec<Row> = rows(path).into_iter().map(|row| row.brought_up().expect("it can be read")).collect();
+    let mut rows: Vec<Row> = rows(path).into_iter().map(|row| row.upgrade().expect("it can be read")).collect();
     rows.sort_by(|one, other| (one.table, &one.key).cmp(&(other.table, &other.key)));
     rows
 }

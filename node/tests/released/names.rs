@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::{RELEASES, released};
-use crate::common::{World, symbolon};
+use crate::common::{TestNode, symbolon};
 
 /// Schemas may name themselves.
 const MAX_DEPTH: usize = 8;
@@ -67,7 +67,7 @@ async fn every_route_with_its_methods_and_fields_is_there() {
     let then: BTreeSet<String> =
         described.iter().flat_map(|document| names(&serde_json::from_str(document).expect("JSON"))).collect();
     assert!(then.contains("POST /api/admin/clients: takes client_name"), "names are found");
-    let now = names(&World::plain().await.get("/api/openapi.json").await.expect(200).json());
+    let now = names(&TestNode::plain().await.get("/api/openapi.json").await.expect(200).json());
     let lost: Vec<&String> = then.difference(&now).collect();
     assert!(lost.is_empty(), "callers rely on {lost:#?}");
 }

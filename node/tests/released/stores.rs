@@ -15,7 +15,7 @@ use symbolon_server::runtime::ports::Clock;
 use tempfile::TempDir;
 
 use super::{FORMER, RELEASES, expected, left_by, rows};
-use crate::common::{Gate, World};
+use crate::common::{TestNode, WriteGate};
 
 /// A clock that began on another day.
 struct ThatDay {
@@ -35,7 +35,7 @@ impl Clock for ThatDay {
 }
 
 /// The node runs again, as on the day when its build left it.
-async fn open(dir: TempDir, expected: &Value) -> World {
+async fn open(dir: TempDir, expected: &Value) -> TestNode {
     let token = expected["good_token"].as_str().expect("a token");
     let issued = claims(token)["iat"].as_u64().expect("a time");
     let issuer = expected["issuer"].as_str().expect("an address");
@@ -45,7 +45,8 @@ async fn open(dir: TempDir, expected: &Value) -> World {
         ("SYMBOLON_CLUSTER__ISSUER", issuer),
     ];
     let that_day = ThatDay { began: Wall((issued + 60) * 1000), clock: SystemClock::default() };
-    let world = World::begin_on(dir, &environment, Gate::default(), |ports| ports.clock = Arc::new(that_day)).await;
+    let world =
+        TestNode::spawn_with(dir, &environment, WriteGate::default(), |ports| ports.clock = Arc::new(that_day)).await;
     world.ready().await;
     world
 }
@@ -61,17 +62,17 @@ fn basic(client: &Value) -> String {
     format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")))
 }
 
-async fn is_active(world: &World, client: &Value, token: &Value) -> bool {
+async fn is_active(world: &TestNode, client: &Value, token: &Value) -> bool {
     let form = format!("token={}", token.as_str().expect("a token"));
     let answer = world.form("/introspect", Some(&basic(client)), &form).await.expect(200).json();
     answer["active"].as_bool().expect("a verdict")
 }
 
-async fn gets_a_token(world: &World, client: &Value) -> u16 {
+async fn gets_a_token(world: &TestNode, client: &Value) -> u16 {
     world.form("/token", Some(&basic(client)), "grant_type=client_credentials").await.status
 }
 
-async fn assert_ids(world: &World, path: &str, ids: &[&str], gone: &Value) {
+async fn assert_ids(world: &TestNode, path: &str, ids: &[&str], gone: &Value) {
     for id in ids {
         world.json("GET", &format!("{path}/{id}"), None).await.expect(200);
     }
@@ -177,7 +178,7 @@ fn assert_contains(now: &Value, released: &Value, path: &str) {
 }
 
 /// The status of a request with this credential. The other headers are those of a forward auth check.
-async fn status_with(world: &World, path: &str, authorization: String) -> u16 {
+async fn status_with(world: &TestNode, path: &str, authorization: String) -> u16 {
     let mut request = Request::get(path).header("authorization", authorization);
     for (name, value) in [("proto", "https"), ("host", "wiki.example"), ("method", "GET"), ("uri", "/")] {
         request = request.header(format!("x-forwarded-{name}"), value);

@@ -18,16 +18,16 @@ pub struct Counter {
     /// The counts on the disk. Only these are sent to other nodes, since a crash loses the rest.
     durable: Vec<u64>,
     /// The counts that this node last sent to the other nodes.
-    told: Vec<u64>,
+    last_sent: Vec<u64>,
     /// Writes that are under way, each with the call that it answers.
     writing: VecDeque<(Vec<u64>, Option<u64>)>,
     bug: Option<&'static str>,
 }
 
-/// What callers ask.
+/// A client request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Ask {
+pub enum CounterRequest {
     /// Adds this to the counter.
     Add(u64),
 }
@@ -41,7 +41,7 @@ impl Counter {
 
 impl Machine for Counter {
     type Message = Vec<u64>;
-    type Call = Ask;
+    type Call = CounterRequest;
     type Answer = ();
     type Disk = Vec<u64>;
     type State = Vec<u64>;
@@ -49,11 +49,11 @@ impl Machine for Counter {
     fn handle(&mut self, now_ms: u64, event: Event<Counter>) -> Vec<Effect<Counter>> {
         match event {
             Event::Begins | Event::Tick => {
-                let told = std::mem::replace(&mut self.told, self.durable.clone());
-                let is_silent = self.bug == Some("tell-once") && told == self.told;
+                let told = std::mem::replace(&mut self.last_sent, self.durable.clone());
+                let is_silent = self.bug == Some("tell-once") && told == self.last_sent;
                 let others = (0..self.sums.len()).filter(|node| *node != self.own && !is_silent);
-                let tell = others.map(|to| Effect::Send { to, message: self.told.clone() });
-                tell.chain([Effect::Wake { at_ms: now_ms + GOSSIP_MS }]).collect()
+                let sends = others.map(|to| Effect::Send { to, message: self.last_sent.clone() });
+                sends.chain([Effect::Wake { at_ms: now_ms + GOSSIP_MS }]).collect()
             }
             Event::Message { message, .. } => {
                 let before = self.sums.clone();
@@ -62,7 +62,7 @@ impl Machine for Counter {
                 }
                 if self.sums == before { Vec::new() } else { vec![self.write(None)] }
             }
-            Event::Call { number, call: Ask::Add(count) } => {
+            Event::Call { number, call: CounterRequest::Add(count) } => {
                 self.sums[self.own] += count;
                 if self.bug == Some("answer-too-early") {
                     return vec![Effect::Answer { number, answer: () }, self.write(None)];
@@ -98,36 +98,36 @@ impl System for Counters {
 
     fn begin(&self, (own, nodes): (usize, usize), disk: Option<Vec<u64>>, bug: Option<&'static str>) -> Counter {
         let sums = disk.unwrap_or_else(|| vec![0; nodes]);
-        Counter { own, durable: sums.clone(), sums, told: Vec::new(), writing: VecDeque::new(), bug }
+        Counter { own, durable: sums.clone(), sums, last_sent: Vec::new(), writing: VecDeque::new(), bug }
     }
 
-    fn draw(&self, chance: KeyedRng) -> Ask {
-        Ask::Add(chance.between(1, 9))
+    fn draw(&self, rng: KeyedRng) -> CounterRequest {
+        CounterRequest::Add(rng.between(1, 9))
     }
 
     fn check(&self) -> Box<dyn Check<Counter>> {
-        Box::new(Sum { asked: 0, promised: 0 })
+        Box::new(SumCheck { requested: 0, acknowledged: 0 })
     }
 }
 
 /// Checks that the counter includes every acknowledged addition, and none that nobody requested.
-struct Sum {
-    asked: u64,
-    promised: u64,
+struct SumCheck {
+    requested: u64,
+    acknowledged: u64,
 }
 
-impl Check<Counter> for Sum {
-    fn asked(&mut self, Ask::Add(count): &Ask) {
-        self.asked += count;
+impl Check<Counter> for SumCheck {
+    fn asked(&mut self, CounterRequest::Add(count): &CounterRequest) {
+        self.requested += count;
     }
 
-    fn answered(&mut self, Ask::Add(count): &Ask, (): &()) -> Result<(), String> {
-        self.promised += count;
+    fn answered(&mut self, CounterRequest::Add(count): &CounterRequest, (): &()) -> Result<(), String> {
+        self.acknowledged += count;
         Ok(())
     }
 
     fn end(&mut self, state: &Vec<u64>) -> Result<(), String> {
-        let (Sum { asked, promised }, counter) = (self, state.iter().sum::<u64>());
+        let (SumCheck { requested: asked, acknowledged: promised }, counter) = (self, state.iter().sum::<u64>());
         match (*promised..=*asked).contains(&counter) {
             true => Ok(()),
             false => Err(format!("the counter is {counter}; {promised} was acknowledged, and {asked} was requested")),

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use crate::failure::Failure;
 use crate::panics::quietly;
-use crate::world::{Bound, Inspection, Plan, Reseed, RunMode, World};
+use crate::world::{Inspection, Plan, Reseed, RunMode, ShrinkLimits, World};
 
 /// The search may use this fraction of the runs and of the time that the world allows for shrinking.
 const BOUND_DIVISOR: u32 = 4;
@@ -38,7 +38,7 @@ pub(crate) struct Search {
 
 struct Searcher<'a, W> {
     world: &'a W,
-    bound: Bound,
+    bound: ShrinkLimits,
     started: Instant,
     runs: usize,
     is_incomplete: bool,
@@ -47,8 +47,8 @@ struct Searcher<'a, W> {
 /// Searches for the latest moment from which other random choices pass. If there is none, searches for the latest step
 /// without which the plan passes.
 pub(crate) fn nearest_passing<W: World>(world: &W, plan: &W::Plan, failure: &Failure) -> Search {
-    let Bound { runs, time } = world.bound();
-    let bound = Bound { runs: runs / BOUND_DIVISOR as usize, time: time / BOUND_DIVISOR };
+    let ShrinkLimits { runs, time } = world.bound();
+    let bound = ShrinkLimits { runs: runs / BOUND_DIVISOR as usize, time: time / BOUND_DIVISOR };
     let mut searcher = Searcher { world, bound, started: Instant::now(), runs: 0, is_incomplete: false };
     let branch = quietly(|| searcher.reseeded(plan, failure).or_else(|| searcher.without_a_step(plan, failure)));
     Search { branch, runs: searcher.runs, is_incomplete: searcher.is_incomplete }

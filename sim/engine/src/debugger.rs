@@ -3,8 +3,8 @@
 
 use crate::branch::{Branch, Difference, Search, nearest_passing};
 use crate::history::History;
+use crate::report::describe;
 use crate::report::html::{self, Comparison, Page};
-use crate::report::words;
 use crate::world::{Inspection, Plan, World};
 
 /// Renders `run`, the result of [`World::inspect`] for this plan, as HTML. `replay` is the command that reproduces it.
@@ -35,7 +35,7 @@ fn comparison(search: &Search) -> Comparison<'_> {
     };
     let (mut summary, deleted) = match difference {
         Difference::Reseeded(reseed) => {
-            let from = words::seconds(reseed.at_ms);
+            let from = describe::seconds(reseed.at_ms);
             (format!("The same plan passes with different random choices from {from} onward."), "")
         }
         Difference::Deleted(lines) => ("The plan passes without this step:".to_owned(), lines.as_str()),

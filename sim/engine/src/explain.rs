@@ -1,15 +1,15 @@
-//! Finds the moment after which a failure could no longer be avoided. It repeats the run many times: up to some moment
-//! everything happens as it did, and from there on network, disks and crashes draw other random numbers. The plan never changes.
-//! Where every repetition fails, the failure was already certain.
+//! Finds the time after which a failure was inevitable. The run is repeated many times with the same plan: each
+//! repetition is identical up to some time, and then uses different random numbers for the network, disks and
+//! crashes. If every repetition from that time fails, the failure was already inevitable.
 
 use crate::failure::Failure;
-use crate::history::{History, Place};
+use crate::history::{History, Index};
 use crate::report::{skipped, timeline};
 use crate::world::{Reseed, RunMode, World};
 
 /// How many runs the search may take: `points` times `salts`, and a few more to narrow the moment down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Effort {
+pub struct ExplainBudget {
     /// The number of moments from which the run is repeated.
     pub points: u64,
     /// The number of repetitions of the run from each moment, each with other random numbers.
@@ -18,7 +18,7 @@ pub struct Effort {
 
 /// The results of repeating a failed run with other random numbers from one moment on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Point {
+pub struct ReseedPoint {
     /// The moment, in the true time of the run.
     pub at_ms: u64,
     /// The number of repetitions that failed in the same way as the original run.
@@ -29,11 +29,11 @@ pub struct Point {
 
 /// The moment at which a failure became certain, and how it was found.
 #[derive(Clone, Debug)]
-pub struct Explained {
+pub struct Explanation {
     /// How the run failed.
     pub failure: Failure,
     /// The moments that were tried, the earliest first.
-    pub points: Vec<Point>,
+    pub points: Vec<ReseedPoint>,
     /// The first moment from which every repetition failed; `None` if some repetition passed from every moment.
     pub certain_ms: Option<u64>,
     /// The last moment before `certain_ms` from which a repetition still passed; `None` if there is none, as when the
@@ -43,78 +43,83 @@ pub struct Explained {
     pub history: Box<History>,
 }
 
-impl Effort {
+impl ExplainBudget {
     /// Enough repetitions to see a difference of one tenth in the rate of failures.
-    pub const USUAL: Effort = Effort { points: 20, salts: 10 };
+    pub const USUAL: ExplainBudget = ExplainBudget { points: 20, salts: 10 };
 }
 
 /// Whether two runs of one plan failed in the same way: the same check, at the same node, about the same thing. The first two
 /// words of a failure name that thing, such as `token t3`, or the line of an expectation.
-fn is_like(one: &Failure, other: &Failure) -> bool {
+fn is_same_failure(one: &Failure, other: &Failure) -> bool {
     let subject = |failure: &Failure| failure.what.split_whitespace().take(2).map(str::to_owned).collect::<Vec<_>>();
     let names_its_subject = one.node.is_some() || one.what.starts_with("line ");
     one.check == other.check && one.node == other.node && (!names_its_subject || subject(one) == subject(other))
 }
 
 /// Repeats a failing run from many moments; `None` if the run does not fail.
-pub fn explain<W: World>(world: &W, plan: &W::Plan, effort: Effort) -> Option<Explained> {
-    let told = world.run(plan, RunMode::WithHistory);
-    let (failure, history) = (told.failure?, told.history?);
+pub fn explain<W: World>(world: &W, plan: &W::Plan, budget: ExplainBudget) -> Option<Explanation> {
+    let verdict = world.run(plan, RunMode::WithHistory);
+    let (failure, history) = (verdict.failure?, verdict.history?);
     let repeat = |at_ms: u64| {
         let fails = |salt: &u64| {
-            let how = RunMode::Reseeded(Reseed { at_ms, salt: *salt });
-            world.run(plan, how).failure.is_some_and(|other| is_like(&failure, &other))
+            let mode = RunMode::Reseeded(Reseed { at_ms, salt: *salt });
+            world.run(plan, mode).failure.is_some_and(|other| is_same_failure(&failure, &other))
         };
-        Point { at_ms, failed: (1..=effort.salts).filter(fails).count() as u64, of: effort.salts }
+        ReseedPoint { at_ms, failed: (1..=budget.salts).filter(fails).count() as u64, of: budget.salts }
     };
-    let spread = (0..effort.points).map(|n| failure.at_ms * n / effort.points.max(1));
-    let mut points: Vec<Point> = spread.map(repeat).collect();
+    let times = (0..budget.points).map(|n| failure.at_ms * n / budget.points.max(1));
+    let mut points: Vec<ReseedPoint> = times.map(repeat).collect();
     points.dedup_by_key(|point| point.at_ms);
     narrow(&mut points, failure.at_ms, repeat);
     let certain = first_certain(&points);
-    let certain_ms = certain.map(|place| points[place].at_ms);
-    let open_ms = certain.and_then(|place| Some(points[place.checked_sub(1)?].at_ms));
-    Some(Explained { failure, points, certain_ms, open_ms, history })
+    let certain_ms = certain.map(|index| points[index].at_ms);
+    let open_ms = certain.and_then(|index| Some(points[index.checked_sub(1)?].at_ms));
+    Some(Explanation { failure, points, certain_ms, open_ms, history })
 }
 
 /// The first point in time at which every repetition fails, and does so at all later points too.
-fn first_certain(points: &[Point]) -> Option<usize> {
+fn first_certain(points: &[ReseedPoint]) -> Option<usize> {
     let open = points.iter().rposition(|point| point.failed < point.of);
-    let first = open.map_or(0, |place| place + 1);
+    let first = open.map_or(0, |index| index + 1);
     (first < points.len()).then_some(first)
 }
 
 /// Bisects the time between the last point at which the failure was avoidable and the first at which it was certain,
 /// until the two are close.
-fn narrow(points: &mut Vec<Point>, end_ms: u64, repeat: impl Fn(u64) -> Point) {
-    const CLOSE_MS: u64 = 20;
-    const MOST: usize = 8;
-    for _ in 0..MOST {
+fn narrow(points: &mut Vec<ReseedPoint>, end_ms: u64, repeat: impl Fn(u64) -> ReseedPoint) {
+    const RESOLUTION_MS: u64 = 20;
+    const MAX_BISECTIONS: usize = 8;
+    for _ in 0..MAX_BISECTIONS {
         let first = first_certain(points);
-        let high_ms = first.map_or(end_ms, |place| points[place].at_ms);
-        let place = first.unwrap_or(points.len());
-        let Some(low_ms) = place.checked_sub(1).map(|before| points[before].at_ms) else {
+        let high_ms = first.map_or(end_ms, |index| points[index].at_ms);
+        let index = first.unwrap_or(points.len());
+        let Some(low_ms) = index.checked_sub(1).map(|before| points[before].at_ms) else {
             return;
         };
-        if high_ms - low_ms <= CLOSE_MS {
+        if high_ms - low_ms <= RESOLUTION_MS {
             return;
         }
-        points.insert(place, repeat(low_ms + (high_ms - low_ms) / 2));
+        points.insert(index, repeat(low_ms + (high_ms - low_ms) / 2));
     }
 }
 
-impl Explained {
+impl Explanation {
     /// The entries of the timeline around the moment at which the failure became certain.
-    pub fn around(&self) -> Vec<Place> {
+    pub fn around(&self) -> Vec<Index> {
         const AFTER_MS: u64 = 5;
         let (Some(certain_ms), Some(open_ms)) = (self.certain_ms, self.open_ms) else {
             return Vec::new();
         };
-        let hidden = self.history.told_by_others();
+        let hidden = self.history.redundant_entries();
         let entries = self.history.entries.iter().enumerate();
         let near = entries.filter(|(_, entry)| (open_ms..=certain_ms + AFTER_MS).contains(&entry.at_ms));
-        let near =
-            near.filter(|(_, entry)| timeline::is_usual(&entry.kind) && skipped::reason(&entry.kind).is_none());
-        near.map(|(place, _)| place).filter(|place| !hidden.contains(place)).collect()
+        let near = near.filter(|(_, entry)| {
+            timeline::is_shown_by_default(&entry.kind) && skipped::reason(&entry.kind).is_none()
+        });
+        near.map(|(index, _)| index).filter(|index| !hidden.contains(index)).collect()
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{ExplainBudget as Effort, Explanation as Explained, ReseedPoint as Point};

@@ -1,8 +1,8 @@
-//! The failure of a run: which check did not hold, when, where and why.
+//! The failure of a run: which check failed, when, on which node and why.
 
-use crate::history::{History, Kind};
+use crate::history::{History, HistoryEvent};
 
-/// A check that did not hold.
+/// A failed check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     /// The name of the check.
@@ -19,7 +19,9 @@ impl Failure {
     /// Returns this failure with the plan's names in place of random ids, as the history of the run has it.
     pub fn in_names(self, history: &History) -> Failure {
         match history.failure().map(|entry| &entry.kind) {
-            Some(Kind::Failed { check, what }) if *check == self.check => Failure { what: what.clone(), ..self },
+            Some(HistoryEvent::Failed { check, what }) if *check == self.check => {
+                Failure { what: what.clone(), ..self }
+            }
             _ => self,
         }
     }

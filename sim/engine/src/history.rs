@@ -1,22 +1,23 @@
-//! The history of a run: events in order, messages, items that spread from node to node, and the states that nodes
-//! passed through. It is plain data that belongs to no world. It is recorded only on request, and decides nothing.
+//! The history of a run: its events in order, its messages, the items that were replicated, and the states that nodes
+//! passed through. It is plain data that is independent of the simulation mode, is recorded only on request, and
+//! never affects the run.
 
 mod details;
 mod export;
-mod scribe;
+mod writer;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use details::{Details, DiskWrite, Fields, Moment, Operation, StateChange, WriteOutcome};
 pub use export::{Format, ReturnBeforeCall, export};
-pub use scribe::Scribe;
+pub use writer::HistoryWriter;
 
-/// The most entries, and the most messages, that a history keeps. Later ones are only counted.
-pub const MOST: usize = 200_000;
+/// The maximum number of entries, and of messages, in a history. Later ones are only counted.
+pub const MAX_ENTRIES: usize = 200_000;
 
 /// The index of an entry, a message or an item in its list.
-pub type Place = usize;
+pub type Index = usize;
 
 /// The history of one run.
 #[derive(Clone, Debug, Default)]
@@ -30,11 +31,11 @@ pub struct History {
     /// All messages between nodes.
     pub messages: Vec<Message>,
     /// All changes and records that are replicated from node to node.
-    pub items: Vec<Item>,
+    pub items: Vec<ReplicatedItem>,
     /// The names of everything that items and entries are about.
     pub subjects: Vec<String>,
     /// The items that the failure is about.
-    pub failed: Vec<Place>,
+    pub failed: Vec<Index>,
     /// The number of entries and messages that did not fit into the history.
     pub left_out: usize,
 }
@@ -47,9 +48,9 @@ pub struct Entry {
     /// The node, if the event happened at one.
     pub node: Option<usize>,
     /// The kind of event, with its details.
-    pub kind: Kind,
+    pub kind: HistoryEvent,
     /// The subjects of the event: indices into [`History::subjects`].
-    pub about: Vec<Place>,
+    pub about: Vec<Index>,
     /// The state of each node after the event. States are numbered in the order in which they first appear. `None`
     /// means that the node is down.
     pub states: Arc<[Option<usize>]>,
@@ -58,30 +59,30 @@ pub struct Entry {
 /// The kind of an event, with its details. Its texts use the names from the plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each kind's description documents its fields")]
-pub enum Kind {
+pub enum HistoryEvent {
     /// A step of the plan: a fault, a request that a node is asked to carry out and may refuse, or neither.
     Step { title: String, fault: bool, asked: bool },
     /// The result of a step. `step` is the index of the step's entry, if it is known.
-    Answer { what: String, step: Option<Place> },
+    Answer { what: String, step: Option<Index> },
     /// A step had no effect, for the reason `why`. `step` is the index of the step's entry.
-    Vain { what: String, why: String, step: Place },
+    Vain { what: String, why: String, step: Index },
     /// A process started. `kept` is true if it has the same disk as before.
     Up { kept: bool },
     /// A process ended.
     Down,
     /// A process was paused.
     Paused,
-    /// A paused process goes on.
+    /// A paused process resumed.
     Resumed,
-    /// A change that a caller asked for is durable. `step` is the entry of the step that asked for it. Every run begins
-    /// with some changes that are marked `routine`.
-    Changed { what: String, step: Option<Place>, routine: bool },
+    /// A change that a client requested is durable. `step` is the entry of the step that requested it. The setup
+    /// changes at the start of every run are marked `routine`.
+    Changed { what: String, step: Option<Index>, routine: bool },
     /// The node merged changes from the peer `from`, and they are durable. `what` describes the merge, as in `merge 3`.
     /// `full` is true if the peer sent its whole state. `way` is the replication channel: the merge brought only items
-    /// with the same [`Item::way`].
+    /// with the same [`ReplicatedItem::way`].
     Merged { from: usize, what: String, full: bool, way: u8 },
-    /// A fact that the node reported and that has no kind of its own.
-    Noted { what: String, weight: Weight },
+    /// A log event that the node reported and that has no variant of its own.
+    Noted { what: String, weight: Severity },
     /// A frame was refused. `from` is its sender, if known. The reason is a stable name.
     Refused { from: Option<usize>, reason: &'static str },
     /// A gossip round with the peer `with` failed. `reason` is the peer's reason, if it gave one.
@@ -93,7 +94,7 @@ pub enum Kind {
     /// The clock of a node is ahead of the true time by this much, or behind it if the number is negative. Either it
     /// jumped just now, or its error was only measured.
     Clock { offset_ms: i64, jumped: bool },
-    /// An expectation of the plan was checked.
+    /// An expectation of the plan was checked. `held` is true if it was met.
     Expected { title: String, held: bool },
     /// A scene of the plan begins, under this heading.
     Scene { title: String },
@@ -105,31 +106,31 @@ pub enum Kind {
     Failed { check: &'static str, what: String },
 }
 
-/// How much a fact matters to a reader.
+/// The severity of a log event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Weight {
-    /// Every node reports the fact when it starts, or from time to time.
+pub enum Severity {
+    /// Every node reports this event at startup or periodically.
     Routine,
-    /// The fact is worth a line in the usual timeline.
+    /// The event is informative, and appears in the default timeline.
     News,
-    /// The fact indicates a problem.
+    /// The event indicates a problem.
     Alarm,
 }
 
 /// A summary of the content of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Carried {
+pub struct MessageSummary {
     /// The content, in words.
     pub what: String,
     /// The purpose of the message.
-    pub cargo: Cargo,
+    pub cargo: MessagePurpose,
     /// The items that the message carries: indices into [`History::items`].
-    pub items: Vec<Place>,
+    pub items: Vec<Index>,
 }
 
 /// The purpose of a message, by which the page colours and filters it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cargo {
+pub enum MessagePurpose {
     /// The message carries changes.
     Changes,
     /// The message is a request, or the refusal of a request.
@@ -150,13 +151,13 @@ pub struct Message {
     /// The true time at which the message was sent.
     pub sent_ms: u64,
     /// The number of entries in the history when the message was sent.
-    pub sent_after: Place,
+    pub sent_after: Index,
     /// A summary of its content.
-    pub carried: Carried,
+    pub carried: MessageSummary,
     /// The request that this message answers, if it is a reply.
-    pub answers: Option<Place>,
-    /// The outcome: delivered, refused, lost or still under way.
-    pub fate: Fate,
+    pub answers: Option<Index>,
+    /// The outcome: delivered, rejected, lost or still in flight.
+    pub fate: DeliveryOutcome,
     /// True if a byte was altered on the way.
     pub corrupt: bool,
     /// True if the message is a copy that the network or an attacker sent again.
@@ -166,20 +167,20 @@ pub struct Message {
 /// The outcome of sending a message. A delivery has its true time, and the number of history entries before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each outcome's description documents its fields")]
-pub enum Fate {
+pub enum DeliveryOutcome {
     /// The run ended before the message arrived.
     UnderWay,
     /// The message was delivered.
-    Arrived { at_ms: u64, after: Place },
+    Arrived { at_ms: u64, after: Index },
     /// The message was delivered, and its receiver refused it. The reason is a stable name.
-    Refused { at_ms: u64, after: Place, reason: &'static str },
+    Refused { at_ms: u64, after: Index, reason: &'static str },
     /// The message was never delivered.
-    Lost(Loss),
+    Lost(LossReason),
 }
 
 /// The reason why a message was never delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loss {
+pub enum LossReason {
     /// The network dropped the message at random.
     Weather,
     /// The link was cut.
@@ -188,65 +189,67 @@ pub enum Loss {
     Down,
 }
 
-/// A change or a record, which spreads from node to node.
+/// A change or a node record that is replicated between nodes.
 #[derive(Clone, Debug)]
-pub struct Item {
+pub struct ReplicatedItem {
     /// The node that made the item.
     pub author: usize,
     /// The true time at which the item was made.
     pub at_ms: u64,
     /// The entry of the step that caused the item. `None` if the node made it by itself.
-    pub step: Option<Place>,
+    pub step: Option<Index>,
     /// A description in words.
     pub what: String,
     /// True if the item is a version of a node's record about itself. Only the latest version counts.
     pub is_record: bool,
     /// The replication channel of the item. A world that replicates several kinds of data separately gives each kind a
-    /// number, so that an item can be matched with the [`Kind::Merged`] entry that brought it.
+    /// number, so that an item can be matched with the [`HistoryEvent::Merged`] entry that brought it.
     pub way: u8,
     /// The subjects of the item: indices into [`History::subjects`].
-    pub about: Vec<Place>,
-    /// The moments at which nodes came to hold the item or lost it, in order.
-    pub spread: Vec<Holding>,
+    pub about: Vec<Index>,
+    /// Each time that a node gained or lost the item, in order.
+    pub spread: Vec<ItemEvent>,
 }
 
-/// A node comes to hold an item, or loses it.
+/// An event in which a node gains or loses a replicated item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Holding {
+pub struct ItemEvent {
     /// The node.
     pub node: usize,
     /// The true time.
     pub at_ms: u64,
     /// The number of entries in the history at that moment.
-    pub after: Place,
+    pub after: Index,
     /// The message that brought the item to the node, if one did.
-    pub message: Option<Place>,
-    /// True if the node holds the item from now on, false if it has lost it.
+    pub message: Option<Index>,
+    /// True if the node gained the item, and false if it lost it.
     pub held: bool,
 }
 
 impl History {
     /// The entries that are redundant in a report: steps whose result has an entry of its own, cuts that a step caused,
     /// and entries that end all cuts.
-    pub fn told_by_others(&self) -> BTreeSet<Place> {
-        let mut told = BTreeSet::new();
-        for (place, entry) in self.entries.iter().enumerate() {
+    pub fn redundant_entries(&self) -> BTreeSet<Index> {
+        let mut redundant = BTreeSet::new();
+        for (index, entry) in self.entries.iter().enumerate() {
             match &entry.kind {
-                Kind::Changed { step, .. } | Kind::Answer { step, .. } => told.extend(step),
-                Kind::Vain { step, .. } => told.extend([*step]),
-                Kind::Mended { cut: None } => told.extend([place]),
-                Kind::Cut { .. } if place.checked_sub(1).is_some_and(|before| self.is_fault(before, entry.at_ms)) => {
-                    told.extend([place]);
+                HistoryEvent::Changed { step, .. } | HistoryEvent::Answer { step, .. } => redundant.extend(step),
+                HistoryEvent::Vain { step, .. } => redundant.extend([*step]),
+                HistoryEvent::Mended { cut: None } => redundant.extend([index]),
+                HistoryEvent::Cut { .. }
+                    if index.checked_sub(1).is_some_and(|before| self.is_fault(before, entry.at_ms)) =>
+                {
+                    redundant.extend([index]);
                 }
                 _ => {}
             }
         }
-        told
+        redundant
     }
 
-    fn is_fault(&self, place: Place, at_ms: u64) -> bool {
-        let entry = &self.entries[place];
-        entry.at_ms == at_ms && matches!(entry.kind, Kind::Step { fault: true, .. })
+    fn is_fault(&self, index: Index, at_ms: u64) -> bool {
+        let entry = &self.entries[index];
+        entry.at_ms == at_ms && matches!(entry.kind, HistoryEvent::Step { fault: true, .. })
     }
 
     /// The name of a node.
@@ -256,7 +259,7 @@ impl History {
 
     /// The failure, if the run ended with one.
     pub fn failure(&self) -> Option<&Entry> {
-        self.entries.iter().rfind(|entry| matches!(entry.kind, Kind::Failed { .. }))
+        self.entries.iter().rfind(|entry| matches!(entry.kind, HistoryEvent::Failed { .. }))
     }
 
     /// The true time of the last event.
@@ -266,31 +269,39 @@ impl History {
     }
 }
 
-impl Fate {
+impl DeliveryOutcome {
     /// The time of delivery, also of a message that was refused.
     pub fn arrived_ms(self) -> Option<u64> {
         match self {
-            Fate::Arrived { at_ms, .. } | Fate::Refused { at_ms, .. } => Some(at_ms),
-            Fate::UnderWay | Fate::Lost(_) => None,
+            DeliveryOutcome::Arrived { at_ms, .. } | DeliveryOutcome::Refused { at_ms, .. } => Some(at_ms),
+            DeliveryOutcome::UnderWay | DeliveryOutcome::Lost(_) => None,
         }
     }
 
     /// The number of entries in the history when the message was delivered.
-    pub fn arrived_after(self) -> Option<Place> {
+    pub fn arrived_after(self) -> Option<Index> {
         match self {
-            Fate::Arrived { after, .. } | Fate::Refused { after, .. } => Some(after),
-            Fate::UnderWay | Fate::Lost(_) => None,
+            DeliveryOutcome::Arrived { after, .. } | DeliveryOutcome::Refused { after, .. } => Some(after),
+            DeliveryOutcome::UnderWay | DeliveryOutcome::Lost(_) => None,
         }
     }
 }
 
-impl Item {
+impl ReplicatedItem {
     /// True if the node holds the item after this many entries.
-    pub fn is_held(&self, node: usize, at: Place) -> bool {
+    pub fn is_held(&self, node: usize, at: Index) -> bool {
         let mut held = false;
-        for holding in self.spread.iter().filter(|holding| holding.node == node && holding.after <= at) {
-            held = holding.held;
+        for event in self.spread.iter().filter(|event| event.node == node && event.after <= at) {
+            held = event.held;
         }
         held
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    DeliveryOutcome as Fate, HistoryEvent as Kind, HistoryWriter as Scribe, Index as Place, ItemEvent as Holding,
+    LossReason as Loss, MAX_ENTRIES as MOST, MessagePurpose as Cargo, MessageSummary as Carried,
+    ReplicatedItem as Item, Severity as Weight,
+};

@@ -1,35 +1,40 @@
-//! An engine for deterministic simulation. It runs many seeds of a simulated world, on one machine or on many, shrinks the plan of each
-//! failure, finds the moment from which the failure was certain, and shows the run as a timeline and as a page.
+//! An engine for deterministic simulation testing. It runs many seeds on one or more machines, shrinks each failing
+//! plan, finds the time after which a failure was inevitable, and renders a run as a text timeline or an HTML page.
 //!
-//! A world is whatever implements [`World`]. For a state machine with a function `handle(now, event) -> effects` there is one already:
-//! [`cluster`]. The engine holds no rule of what it tests.
+//! The system under test is any implementation of [`World`]. [`cluster`] provides one for state machines of the form
+//! `handle(now, event) -> effects`. The engine itself contains no knowledge of the system that it tests.
 
-pub mod agenda;
 mod branch;
-mod chance;
 pub mod cli;
 pub mod cluster;
+mod compat;
 pub mod debugger;
+pub mod event_queue;
 pub mod explain;
 mod failure;
 pub mod faults;
-pub mod fleet;
 pub mod history;
-pub mod hunt;
+pub mod mutant_search;
 pub mod panics;
 pub mod report;
+mod rng;
 pub mod search;
+pub mod seed_runner;
 pub mod shrink;
 mod span;
 pub mod testing;
 pub mod text;
 mod world;
 
-pub use chance::KeyedRng;
 pub use failure::Failure;
-pub use span::{Shift, Span};
+pub use rng::KeyedRng;
+pub use span::{ClockShift, Span};
 pub use world::{Bug, Build, Counts, Inspection, Plan, Reseed, RunMode, Step, Verdict, World};
 
 // Released names. Unlike a type alias, a re-export also allows `use How::Told`.
 #[doc(hidden)]
 pub use self::{KeyedRng as Chance, RunMode as How};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{ClockShift as Shift, event_queue as agenda, mutant_search as hunt, seed_runner as fleet};

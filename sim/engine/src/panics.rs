@@ -26,8 +26,8 @@ pub fn take() -> Option<String> {
 /// verdict. This silences the calling thread and all unnamed threads, such as those that `run` spawns. Other tests,
 /// whose threads have names, still print their panics.
 pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
-    struct Quiet;
-    impl Drop for Quiet {
+    struct QuietGuard;
+    impl Drop for QuietGuard {
         fn drop(&mut self) {
             QUIET_CALLS.fetch_sub(1, Ordering::Relaxed);
             OWN_QUIET_CALLS.set(OWN_QUIET_CALLS.get() - 1);
@@ -36,7 +36,7 @@ pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
     install_hook();
     QUIET_CALLS.fetch_add(1, Ordering::Relaxed);
     OWN_QUIET_CALLS.set(OWN_QUIET_CALLS.get() + 1);
-    let _quiet = Quiet;
+    let _quiet = QuietGuard;
     run()
 }
 

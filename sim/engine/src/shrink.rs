@@ -1,7 +1,8 @@
 //! Shrinking: finds a smaller plan that still fails in the same way, by deleting parts and running what is left (delta
 //! debugging). It never changes what a check demands, and never trades one failure for another.
 //!
-//! A run draws its random numbers for each event by the event's name. So deleting a step leaves the rest of the run as it was.
+//! Random numbers are keyed by the event that uses them, so deleting a step leaves the random choices of the rest of
+//! the run unchanged.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,15 +10,16 @@ use std::time::{Duration, Instant};
 
 use crate::failure::Failure;
 use crate::span::Span;
-pub use crate::world::Bound;
+pub use crate::world::ShrinkLimits;
 use crate::world::{Plan, RunMode, World};
 
-/// Pairs of acts are deleted together only in plans with at most this many acts, because there are so many pairs.
-const MOST_PAIRED: usize = 14;
+/// Pairs of steps are deleted together only in plans with at most this many steps, because the number of pairs grows
+/// quadratically.
+const MAX_STEPS_FOR_PAIRS: usize = 14;
 /// How many other seeds are tried at the end of shrinking.
 const RESEEDS: u64 = 12;
-/// A plan with so few acts is not tried with other seeds.
-const FEW: usize = 3;
+/// A plan with at most this many steps is not tried with other seeds.
+const SMALL_PLAN_STEPS: usize = 3;
 
 /// The limit that ended a shrinking before everything was tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,12 +30,12 @@ pub enum Limit {
     Time(Duration),
 }
 
-impl Bound {
-    fn reached(self, runs: usize, begun: Instant) -> Option<Limit> {
+impl ShrinkLimits {
+    fn reached(self, runs: usize, started: Instant) -> Option<Limit> {
         if runs >= self.runs {
             return Some(Limit::Runs(self.runs));
         }
-        (begun.elapsed() >= self.time).then_some(Limit::Time(self.time))
+        (started.elapsed() >= self.time).then_some(Limit::Time(self.time))
     }
 }
 
@@ -48,7 +50,7 @@ impl fmt::Display for Limit {
 
 /// The smallest plan that was found.
 #[derive(Clone, Debug)]
-pub struct Shrunk<P> {
+pub struct ShrinkResult<P> {
     /// The plan.
     pub plan: P,
     /// The failure of this plan.
@@ -60,7 +62,7 @@ pub struct Shrunk<P> {
 }
 
 /// Shrinks a plan; `None` if it does not fail in this world.
-pub fn shrink<W: World>(world: &W, plan: &W::Plan, bound: Bound) -> Option<Shrunk<W::Plan>> {
+pub fn shrink<W: World>(world: &W, plan: &W::Plan, bound: ShrinkLimits) -> Option<ShrinkResult<W::Plan>> {
     let fixed = world.bug().and_then(|_| world.with_bug(None));
     let without_bug = fixed.as_ref().map(|fixed| move |plan: &W::Plan| fixed.run(plan, RunMode::Plain).failure);
     let without_bug = without_bug.as_ref().map(|run| run as Runner<'_, W::Plan>);
@@ -68,7 +70,11 @@ pub fn shrink<W: World>(world: &W, plan: &W::Plan, bound: Bound) -> Option<Shrun
 }
 
 /// Shrinks a plan; `run` runs a candidate and returns its failure. `None` if the plan does not fail.
-pub fn shrink_with<P: Plan>(plan: &P, bound: Bound, run: impl FnMut(&P) -> Option<Failure>) -> Option<Shrunk<P>> {
+pub fn shrink_with<P: Plan>(
+    plan: &P,
+    bound: ShrinkLimits,
+    run: impl FnMut(&P) -> Option<Failure>,
+) -> Option<ShrinkResult<P>> {
     search(plan, bound, run, None)
 }
 
@@ -77,15 +83,15 @@ type Runner<'a, P> = &'a dyn Fn(&P) -> Option<Failure>;
 
 fn search<P: Plan>(
     plan: &P,
-    bound: Bound,
+    bound: ShrinkLimits,
     run: impl FnMut(&P) -> Option<Failure>,
     without_bug: Option<Runner<'_, P>>,
-) -> Option<Shrunk<P>> {
-    let (begun, mut run) = (Instant::now(), run);
+) -> Option<ShrinkResult<P>> {
+    let (started, mut run) = (Instant::now(), run);
     let failure = run(plan)?;
     let symptom = Symptom::of(plan, &failure);
-    let best = Shrunk { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
-    let mut shrinker = Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), bound, begun, run };
+    let best = ShrinkResult { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
+    let mut shrinker = Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), bound, started, run };
     shrinker.choose_controls(without_bug);
     // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be
     // done, the lenient plan does not reproduce it, and the plan stays strict.
@@ -93,7 +99,7 @@ fn search<P: Plan>(
     // Acts that begin after the failure cannot have caused it.
     let at_ms = shrinker.best.failure.at_ms;
     shrinker.attempt(|plan| plan.end_at(at_ms));
-    shrinker.settle();
+    shrinker.reduce_to_fixpoint();
     shrinker.delete_pairs();
     shrinker.reseed();
     Some(shrinker.best)
@@ -104,12 +110,12 @@ fn search<P: Plan>(
 enum Control<'a, P> {
     /// The variant with this index in [`Plan::controls`] passes.
     Variant(usize),
-    /// The failure does not occur without the planted bug.
+    /// The failure does not occur without the mutant.
     WithoutBug(Runner<'a, P>),
 }
 
 struct Shrinker<'a, P, R> {
-    best: Shrunk<P>,
+    best: ShrinkResult<P>,
     original: &'a P,
     /// The failure of the original plan.
     failure: Failure,
@@ -117,8 +123,8 @@ struct Shrinker<'a, P, R> {
     controls: Vec<Control<'a, P>>,
     /// The symptom of the first run's failure. Every smaller plan must fail with the same symptom.
     symptom: Symptom,
-    bound: Bound,
-    begun: Instant,
+    bound: ShrinkLimits,
+    started: Instant,
     run: R,
 }
 
@@ -136,7 +142,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
 
     /// Runs a control for a plan. Returns false without running it if a limit is reached.
     fn passes(&mut self, plan: &P, control: &Control<'a, P>) -> bool {
-        if self.is_over() {
+        if self.limit_reached() {
             return false;
         }
         self.best.runs += 1;
@@ -144,7 +150,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
             Control::Variant(index) => {
                 plan.controls(&self.failure).get(*index).is_some_and(|variant| (self.run)(variant).is_none())
             }
-            Control::WithoutBug(run) => !run(plan).is_some_and(|failure| self.symptom.is_shown_by(plan, &failure)),
+            Control::WithoutBug(run) => !run(plan).is_some_and(|failure| self.symptom.matches(plan, &failure)),
         }
     }
 
@@ -160,12 +166,12 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
         let mut candidate = self.best.plan.clone();
         change(&mut candidate);
         let is_smaller = candidate != self.best.plan && candidate.keeps_dependencies(self.original, &self.failure);
-        if !is_smaller || !is_sound(&candidate) || self.is_over() {
+        if !is_smaller || !is_replayable(&candidate) || self.limit_reached() {
             return false;
         }
         self.best.runs += 1;
         match (self.run)(&candidate) {
-            Some(failure) if self.symptom.is_shown_by(&candidate, &failure) && self.passes_controls(&candidate) => {
+            Some(failure) if self.symptom.matches(&candidate, &failure) && self.passes_controls(&candidate) => {
                 (self.best.plan, self.best.failure) = (candidate, failure);
                 true
             }
@@ -173,20 +179,20 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
         }
     }
 
-    fn is_over(&mut self) -> bool {
-        self.best.limit = self.best.limit.or_else(|| self.bound.reached(self.best.runs, self.begun));
+    fn limit_reached(&mut self) -> bool {
+        self.best.limit = self.best.limit.or_else(|| self.bound.reached(self.best.runs, self.started));
         self.best.limit.is_some()
     }
 
-    /// Tries everything that makes a plan smaller, again and again, until nothing helps any more.
-    fn settle(&mut self) {
+    /// Applies all reductions repeatedly, until none makes the plan smaller.
+    fn reduce_to_fixpoint(&mut self) {
         loop {
             let before = self.best.plan.clone();
-            self.delete_acts();
+            self.delete_steps();
             for simpler in P::simplifications() {
                 self.attempt(simpler);
             }
-            self.leave_nodes();
+            self.remove_nodes();
             if self.best.plan == before {
                 return;
             }
@@ -195,7 +201,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
 
     /// Deletes acts in pairs: one may undo the other, so that neither can go alone.
     fn delete_pairs(&mut self) {
-        if self.best.plan.acts() > MOST_PAIRED {
+        if self.best.plan.acts() > MAX_STEPS_FOR_PAIRS {
             return;
         }
         let mut first = 0;
@@ -203,56 +209,58 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
             let acts = self.best.plan.acts();
             let both = |second: usize| {
                 move |plan: &mut P| {
+                    // Delete the later step first, so that the index of the earlier one stays valid.
                     plan.delete(second..second + 1);
                     plan.delete(first..first + 1);
                 }
             };
-            let gone = (first + 1..acts).rev().any(|second| self.attempt(both(second)));
-            first = if gone { 0 } else { first + 1 };
+            let deleted = (first + 1..acts).rev().any(|second| self.attempt(both(second)));
+            first = if deleted { 0 } else { first + 1 };
         }
     }
 
     /// Tries other seeds: with other random numbers fewer acts may be enough.
     fn reseed(&mut self) {
         for seed in 1..=RESEEDS {
-            if self.best.plan.acts() <= FEW || self.best.limit.is_some() {
+            if self.best.plan.acts() <= SMALL_PLAN_STEPS || self.best.limit.is_some() {
                 return;
             }
             let (plan, failure) = (self.best.plan.clone(), self.best.failure.clone());
             if self.attempt(|plan| plan.reseed(seed)) {
-                self.settle();
+                self.reduce_to_fixpoint();
             }
+            // Keep the previous seed unless the new one allowed a shorter plan.
             if self.best.plan.acts() >= plan.acts() {
                 (self.best.plan, self.best.failure) = (plan, failure);
             }
         }
     }
 
-    /// Deletes half of the acts, then quarters, and at last single acts, until none can go.
-    fn delete_acts(&mut self) {
-        let mut piece = self.best.plan.acts().div_ceil(2);
-        while piece > 0 {
+    /// Deletes halves of the steps, then quarters, and finally single steps, until none can be deleted.
+    fn delete_steps(&mut self) {
+        let mut chunk = self.best.plan.acts().div_ceil(2);
+        while chunk > 0 {
             let mut at = 0;
             let mut deleted = false;
             while at < self.best.plan.acts() {
-                let end = (at + piece).min(self.best.plan.acts());
+                let end = (at + chunk).min(self.best.plan.acts());
                 if self.attempt(|plan| plan.delete(at..end)) {
                     deleted = true;
                 } else {
-                    at += piece;
+                    at += chunk;
                 }
             }
-            if !deleted || piece > 1 {
-                piece = if piece == 1 { 0 } else { piece / 2 };
+            if !deleted || chunk > 1 {
+                chunk = if chunk == 1 { 0 } else { chunk / 2 };
             }
         }
     }
 
-    /// Takes away nodes, the last ones first, with every step that names them. Two always stay.
-    fn leave_nodes(&mut self) {
-        for place in (0..self.best.plan.nodes().len()).rev() {
+    /// Removes nodes, last first, with every step that refers to them. At least two nodes remain.
+    fn remove_nodes(&mut self) {
+        for index in (0..self.best.plan.nodes().len()).rev() {
             if self.best.plan.nodes().len() > 2 {
-                self.attempt(|plan| plan.leave(place));
+                self.attempt(|plan| plan.leave(index));
             }
         }
     }
@@ -274,7 +282,7 @@ pub(crate) fn replayable_text<P: Plan>(plan: &P) -> Result<String, String> {
 }
 
 /// Whether a plan can be written to a file and read back.
-fn is_sound<P: Plan>(plan: &P) -> bool {
+fn is_replayable<P: Plan>(plan: &P) -> bool {
     P::read("", &plan.text()).is_ok()
 }
 
@@ -310,9 +318,13 @@ impl Symptom {
     ///
     /// The other failure may mention less. A failure that lists three nodes which disagree is the same one when only
     /// two of them are left.
-    fn is_shown_by(&self, plan: &impl Plan, failure: &Failure) -> bool {
+    fn matches(&self, plan: &impl Plan, failure: &Failure) -> bool {
         let other = Symptom::of(plan, failure);
         (self.check, &self.node, &self.act) == (other.check, &other.node, &other.act)
             && other.words.is_subset(&self.words)
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{ShrinkLimits as Bound, ShrinkResult as Shrunk};

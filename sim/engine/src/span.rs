@@ -1,4 +1,4 @@
-//! Times as plans write them: lengths such as `250ms`, `35s` or `2m`, and shifts of clocks such as `+1h`.
+//! Time values in plans: durations such as `250ms`, `35s` or `2m`, and clock offsets such as `+1h`.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,12 +12,12 @@ pub struct Span(pub Duration);
 
 /// A shift of a clock in milliseconds. A positive shift moves the clock forward.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Shift(pub i64);
+pub struct ClockShift(pub i64);
 
 const UNITS: [(&str, u64); 5] = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000), ("d", 24 * 3_600_000)];
 
 /// The longest span, 400 days.
-const MOST_MS: u64 = 400 * 24 * 3_600_000;
+const MAX_SPAN_MS: u64 = 400 * 24 * 3_600_000;
 
 impl Span {
     /// A span of this many milliseconds.
@@ -31,12 +31,12 @@ impl Span {
         let (count, unit) = text.split_at(digits);
         let (_, unit_ms) = UNITS.into_iter().find(|(name, _)| *name == unit.trim_start())?;
         let ms = count.parse::<u64>().ok()?.checked_mul(unit_ms)?;
-        (ms <= MOST_MS).then(|| Span::of_ms(ms))
+        (ms <= MAX_SPAN_MS).then(|| Span::of_ms(ms))
     }
 
     /// This span, or 400 days if it is longer.
-    pub(crate) fn limited(self) -> Span {
-        self.min(Span::of_ms(MOST_MS))
+    pub(crate) fn clamp_to_max(self) -> Span {
+        self.min(Span::of_ms(MAX_SPAN_MS))
     }
 
     /// The length in milliseconds.
@@ -45,12 +45,12 @@ impl Span {
     }
 }
 
-impl Shift {
+impl ClockShift {
     /// Parses a shift, which begins with `+` or `-`.
-    pub fn parse(text: &str) -> Option<Shift> {
+    pub fn parse(text: &str) -> Option<ClockShift> {
         match text.split_at_checked(1)? {
-            ("+", span) => Some(Shift(Span::parse(span)?.ms() as i64)),
-            ("-", span) => Some(Shift(-(Span::parse(span)?.ms() as i64))),
+            ("+", span) => Some(ClockShift(Span::parse(span)?.ms() as i64)),
+            ("-", span) => Some(ClockShift(-(Span::parse(span)?.ms() as i64))),
             _ => None,
         }
     }
@@ -65,7 +65,7 @@ impl fmt::Display for Span {
     }
 }
 
-impl fmt::Display for Shift {
+impl fmt::Display for ClockShift {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { '-' } else { '+' };
         write!(f, "{sign}{}", Span::of_ms(self.0.unsigned_abs()))
@@ -73,9 +73,9 @@ impl fmt::Display for Shift {
 }
 
 /// Reads a string. The field describes the expected form, for the error about a value of another type.
-struct Text(&'static str);
+struct StringVisitor(&'static str);
 
-impl Visitor<'_> for Text {
+impl Visitor<'_> for StringVisitor {
     type Value = String;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -95,7 +95,8 @@ impl Serialize for Span {
 
 impl<'de> Deserialize<'de> for Span {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Span, D::Error> {
-        let text = deserializer.deserialize_str(Text("a duration in quotes, such as \"2s\" or \"250ms\""))?;
+        let text =
+            deserializer.deserialize_str(StringVisitor("a duration in quotes, such as \"2s\" or \"250ms\""))?;
         Span::parse(&text).ok_or_else(|| {
             D::Error::custom(format!(
                 "`{text}` is not a time span: expected a whole number followed by ms, s, m, h or d, \
@@ -105,16 +106,17 @@ impl<'de> Deserialize<'de> for Span {
     }
 }
 
-impl Serialize for Shift {
+impl Serialize for ClockShift {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Shift {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Shift, D::Error> {
-        let text = deserializer.deserialize_str(Text("a clock offset in quotes, such as \"+1h\" or \"-2s\""))?;
-        Shift::parse(&text).ok_or_else(|| {
+impl<'de> Deserialize<'de> for ClockShift {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ClockShift, D::Error> {
+        let text =
+            deserializer.deserialize_str(StringVisitor("a clock offset in quotes, such as \"+1h\" or \"-2s\""))?;
+        ClockShift::parse(&text).ok_or_else(|| {
             D::Error::custom(format!(
                 "`{text}` is not a valid clock offset: expected + or -, a number and a unit, such as \"+1h\""
             ))

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::fleet::{command, quietly};
-use crate::hunt::hunt;
+use crate::mutant_search::find_mutant;
+use crate::seed_runner::{command, quietly};
 use crate::shrink::{replayable_text, shrink};
 use crate::text;
 use crate::world::{Plan, RunMode, World};
@@ -49,7 +49,7 @@ pub fn assert_plan_passes<W: World>(world: &W, file: impl AsRef<Path>) {
 #[track_caller]
 pub fn assert_mutants_caught<W: World>(world: &W, cpu_time: Duration) {
     let is_missed = |name: &&str| {
-        world.with_bug(Some(name)).is_none_or(|mutant| quietly(|| hunt(&mutant, 0, cpu_time)).catch.is_none())
+        world.with_bug(Some(name)).is_none_or(|mutant| quietly(|| find_mutant(&mutant, 0, cpu_time)).catch.is_none())
     };
     let missed: Vec<&str> = world.bugs().iter().map(|bug| bug.name).filter(is_missed).collect();
     assert!(missed.is_empty(), "no check caught these mutants within {cpu_time:?}: {}", missed.join(", "));

@@ -9,17 +9,18 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use self::exploration::{Branch, Exploration, Outline};
-use crate::chance::KeyedRng;
 use crate::failure::Failure;
 use crate::history::{Details, History};
 use crate::report::story::{Sentence, story_with_writes};
+use crate::rng::KeyedRng;
 
-/// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
+/// A simulation of the system under test, optionally with a mutant enabled. Within one build, the same plan must
+/// produce the same run on every machine.
 pub trait World: Clone + Send + Sync {
     /// The type of the plans that this world runs.
     type Plan: Plan;
 
-    /// The program that runs this world, as people call it in a shell.
+    /// The name of the program that runs this world, as typed in a shell.
     fn program(&self) -> &str;
 
     /// The name of the world in reports.
@@ -30,16 +31,16 @@ pub trait World: Clone + Send + Sync {
         self.name()
     }
 
-    /// The bugs that can be planted.
+    /// The mutants (deliberate bugs) that can be enabled.
     fn bugs(&self) -> Vec<Bug>;
 
-    /// The name of the planted bug, if there is one.
+    /// The name of the enabled mutant, if any.
     fn bug(&self) -> Option<&str>;
 
-    /// A copy of this world with this bug, or without any; `None` if there is no such bug.
+    /// A copy of this world with the named mutant enabled, or with none. Returns `None` if the name is unknown.
     fn with_bug(&self, name: Option<&str>) -> Option<Self>;
 
-    /// The command-line arguments that make the program run this world, with the same planted bug.
+    /// The command-line arguments that select this world and its enabled mutant.
     fn arguments(&self) -> Vec<String> {
         self.bug().map_or(Vec::new(), |bug| vec!["--bug".into(), bug.into()])
     }
@@ -55,11 +56,11 @@ pub trait World: Clone + Send + Sync {
     }
 
     /// The limits on runs and time for shrinking one plan.
-    fn bound(&self) -> Bound {
-        Bound::QUICK
+    fn bound(&self) -> ShrinkLimits {
+        ShrinkLimits::QUICK
     }
 
-    /// Draws the plan of a seed.
+    /// Generates the plan for a seed.
     fn draw(&self, seed: u64) -> Self::Plan;
 
     /// The reason why this world cannot run a plan as it is written, if there is one. `file` is used only in the
@@ -137,8 +138,8 @@ impl Inspection {
     }
 }
 
-/// The script of a run: nodes, network and disk conditions, and a sequence of acts. A plan can be written to a file,
-/// and shrunk.
+/// The script of a run: nodes, network and disk conditions, and a sequence of steps, which this API calls acts. A
+/// plan can be written to a file and shrunk.
 pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// Reads a plan. `file` is used only in error messages.
     ///
@@ -155,7 +156,7 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// The size of the plan, in a few words.
     fn size(&self) -> String;
 
-    /// What network, disks and clocks do, one line each.
+    /// Describes the fault profile, with one line each for the network, disks and clocks.
     fn weather(&self) -> Vec<String>;
 
     /// The names of the nodes.
@@ -179,7 +180,7 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// Deletes a node, with every act that names it.
     fn leave(&mut self, node: usize);
 
-    /// Replaces the seed from which a run draws everything that the plan leaves to chance.
+    /// Replaces the seed for all random choices that the plan does not fix.
     fn reseed(&mut self, seed: u64);
 
     /// Whether this plan, a smaller version of `original`, still has the acts on which the original's failure depends.
@@ -202,7 +203,7 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     }
 }
 
-/// A bug that can be planted, to see that a check notices it.
+/// The name and description of a mutant: a deliberate bug that the checks must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bug {
     /// The name on the command line.
@@ -232,7 +233,8 @@ impl RunMode {
     pub const WithHistory: RunMode = RunMode::Told;
 }
 
-/// Draws other random numbers for network, disks and crashes from a certain time on. The plan stays as it is.
+/// Switches to different random numbers for the network, disks and crashes from a given time on. The plan is
+/// unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reseed {
     /// The true time from which other random numbers are drawn. All earlier draws stay as they were.
@@ -319,16 +321,16 @@ impl fmt::Display for Build {
 
 /// The limits for shrinking one plan. No run begins once either limit is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bound {
+pub struct ShrinkLimits {
     /// The maximum number of runs, including the first one.
     pub runs: usize,
     /// The maximum time for shrinking, by the wall clock.
     pub time: Duration,
 }
 
-impl Bound {
+impl ShrinkLimits {
     /// Limits that are more than enough for shrinking in a world whose runs take milliseconds.
-    pub const QUICK: Bound = Bound { runs: 800, time: Duration::from_secs(60) };
+    pub const QUICK: ShrinkLimits = ShrinkLimits { runs: 800, time: Duration::from_secs(60) };
     /// Fewer runs, for worlds whose runs take seconds.
-    pub const SLOW: Bound = Bound { runs: 200, time: Duration::from_secs(120) };
+    pub const SLOW: ShrinkLimits = ShrinkLimits { runs: 200, time: Duration::from_secs(120) };
 }

@@ -1,16 +1,16 @@
-//! Tests the engine with the counter of the examples: seeds pass, planted bugs are noticed, shrunk, explained and
-//! reported, and a run is deterministic.
+//! Tests the engine with the counter example: seeds pass, runs are deterministic, and mutants are detected, shrunk,
+//! explained and reported.
 
 use std::time::Duration;
 
-use symbolon_engine::cli::{Ended, Fuzz};
-use symbolon_engine::cluster::{Cluster, Deed};
-use symbolon_engine::explain::{Effort, explain};
-use symbolon_engine::hunt::{Catch, hunt};
+use symbolon_engine::cli::{CommandStatus, Fuzz};
+use symbolon_engine::cluster::{Cluster, ScriptAction};
+use symbolon_engine::explain::{ExplainBudget, explain};
+use symbolon_engine::mutant_search::{Detection, find_mutant};
 use symbolon_engine::report::html::{Page, page};
 use symbolon_engine::report::story::story;
 use symbolon_engine::report::timeline::{Detail, timeline};
-use symbolon_engine::shrink::{Bound, shrink};
+use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Plan as _, RunMode, World};
 
 #[path = "../examples/counter.rs"]
@@ -24,7 +24,7 @@ fn with_bug(name: &str) -> Cluster<Counters> {
 }
 
 #[test]
-fn seeds_hold_and_give_the_same_run_again() {
+fn seeds_pass_and_replay_identically() {
     let world = Cluster::new(Counters);
     for seed in 0..200 {
         let plan = world.draw(seed);
@@ -37,12 +37,13 @@ fn seeds_hold_and_give_the_same_run_again() {
 }
 
 #[test]
-fn every_planted_bug_is_noticed_and_its_plan_gets_small() {
+fn every_mutant_is_detected_and_its_plan_shrinks() {
     for bug in Cluster::new(Counters).bugs() {
         let world = with_bug(bug.name);
-        let Catch { plan, failure, .. } =
-            hunt(&world, 0, Duration::from_secs(60)).catch.unwrap_or_else(|| panic!("{} is not noticed", bug.name));
-        let shrunk = shrink(&world, &plan, Bound::QUICK).expect("it fails again");
+        let Detection { plan, failure, .. } = find_mutant(&world, 0, Duration::from_secs(60))
+            .catch
+            .unwrap_or_else(|| panic!("{} is not noticed", bug.name));
+        let shrunk = shrink(&world, &plan, ShrinkLimits::QUICK).expect("it fails again");
         assert_eq!(shrunk.failure.check, failure.check, "{}", bug.name);
         assert!(shrunk.plan.acts() <= 4, "{}: {}", bug.name, shrunk.plan.text());
         let read = <Cluster<Counters> as World>::Plan::read("least.toml", &shrunk.plan.text());
@@ -51,11 +52,12 @@ fn every_planted_bug_is_noticed_and_its_plan_gets_small() {
 }
 
 #[test]
-fn a_failure_is_told_and_its_moment_is_found() {
+fn failure_is_explained_with_the_time_it_became_inevitable() {
     let world = with_bug("answer-too-early");
-    let catch = hunt(&world, 0, Duration::from_secs(60)).catch.expect("it is noticed");
-    let plan = shrink(&world, &catch.plan, Bound::QUICK).expect("it fails again").plan;
-    let crash = plan.acts.iter().find(|act| matches!(act.deed, Deed::Crash(_))).expect("only a crash loses a write");
+    let catch = find_mutant(&world, 0, Duration::from_secs(60)).catch.expect("it is noticed");
+    let plan = shrink(&world, &catch.plan, ShrinkLimits::QUICK).expect("it fails again").plan;
+    let crash =
+        plan.acts.iter().find(|act| matches!(act.deed, ScriptAction::Crash(_))).expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, Detail::Usual);
     let places = ["Add(", "crash for", "down", "heal", "FAILS end: the counter is"].map(|words| text.find(words));
@@ -65,7 +67,7 @@ fn a_failure_is_told_and_its_moment_is_found() {
     let shown =
         page(&Page { title: "A lost sum", about: "", replay: "", weather: &[], history: &history, story: &told });
     assert!(shown.contains("crash for"));
-    let explained = explain(&world, &plan, Effort { points: 20, salts: 8 }).expect("it fails again");
+    let explained = explain(&world, &plan, ExplainBudget { points: 20, salts: 8 }).expect("it fails again");
     let certain_ms = explained.certain_ms.unwrap_or(explained.failure.at_ms);
     assert!(
         explained.open_ms.is_some_and(|open_ms| open_ms <= crash.at.ms()) && certain_ms >= crash.at.ms(),
@@ -75,7 +77,7 @@ fn a_failure_is_told_and_its_moment_is_found() {
 
 /// Programs written against the released engine match these phrases.
 #[test]
-fn a_plan_with_a_mistake_is_refused_with_its_place() {
+fn invalid_plan_is_rejected_with_its_location() {
     type Plan = <Cluster<Counters> as World>::Plan;
     let plan =
         "nodes = [\"n1\"]\nuntil = \"1s\"\n[[act]]\nat = \"100ms\"\non = \"n1\"\ndo = { call = { add = 1 } }\n";
@@ -102,7 +104,7 @@ fn fuzz_as_a_library_call_reports_a_failure_and_keeps_its_plan() {
     let keep = format!("{}/kept-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
     let arguments = ["test", "--seeds", "0..5000", "--jobs", "1", "--failures", "1", "--keep", &keep];
     let Arguments { fuzz } = clap::Parser::parse_from(arguments);
-    assert!(matches!(fuzz.run(&with_bug("answer-too-early")), Ok(Ended::Badly)));
+    assert!(matches!(fuzz.run(&with_bug("answer-too-early")), Ok(CommandStatus::Badly)));
     assert_eq!(std::fs::read_dir(&keep).expect("the directory was created").count(), 1);
     std::fs::remove_dir_all(&keep).expect("the directory exists");
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_engine::cluster::Script;
-use symbolon_engine::history::{Details, Kind, Scribe, WriteOutcome};
-use symbolon_engine::shrink::Bound;
+use symbolon_engine::history::{Details, HistoryEvent, HistoryWriter, WriteOutcome};
+use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Failure, Inspection, Plan, Reseed, RunMode, Verdict, World, debugger};
 
 const CRASH_MS: u64 = 700;
@@ -35,7 +35,7 @@ do = { call = 2 }
 
 /// The conditions under which a run passes.
 #[derive(Clone, Copy, PartialEq)]
-enum Passes {
+enum PassCondition {
     /// Without the crash, or if the crash draws salt 2.
     WithLuck,
     WithoutTheCrash,
@@ -45,27 +45,27 @@ enum Passes {
 
 #[derive(Clone)]
 struct OneWrite {
-    passes: Passes,
+    passes: PassCondition,
     records_reseeded_runs: bool,
-    bound: Bound,
+    bound: ShrinkLimits,
     runs: Arc<AtomicUsize>,
 }
 
 impl OneWrite {
-    fn new(passes: Passes) -> OneWrite {
-        OneWrite { passes, records_reseeded_runs: true, bound: Bound::QUICK, runs: Arc::default() }
+    fn new(passes: PassCondition) -> OneWrite {
+        OneWrite { passes, records_reseeded_runs: true, bound: ShrinkLimits::QUICK, runs: Arc::default() }
     }
 
     fn play(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
         let crashes = plan.acts.iter().any(|act| act.at.ms() == CRASH_MS);
         let passes = match self.passes {
-            Passes::WithLuck => !crashes || reseed.is_some_and(|one| one.at_ms <= CRASH_MS && one.salt == 2),
-            Passes::WithoutTheCrash => !crashes,
-            other => other == Passes::Always,
+            PassCondition::WithLuck => !crashes || reseed.is_some_and(|one| one.at_ms <= CRASH_MS && one.salt == 2),
+            PassCondition::WithoutTheCrash => !crashes,
+            other => other == PassCondition::Always,
         };
-        let (mut scribe, mut details) = (Scribe::new(plan.nodes.clone()), Details::default());
+        let (mut scribe, mut details) = (HistoryWriter::new(plan.nodes.clone()), Details::default());
         details.set_state(0, scribe.moment(), vec![(HOSTILE.into(), HOSTILE.into())]);
-        scribe.entry(Some(0), Kind::Up { kept: true }, Vec::new());
+        scribe.entry(Some(0), HistoryEvent::Up { kept: true }, Vec::new());
         let write = details.begin_write(0, scribe.moment(), "vote".into());
         scribe.now_ms = CRASH_MS;
         details.end_write(write, scribe.moment(), if passes { WriteOutcome::Durable } else { WriteOutcome::Lost });
@@ -104,7 +104,7 @@ impl World for OneWrite {
         None
     }
 
-    fn bound(&self) -> Bound {
+    fn bound(&self) -> ShrinkLimits {
         self.bound
     }
 
@@ -134,7 +134,7 @@ fn outcomes(data: &Value) -> Value {
 
 #[test]
 fn the_branch_starts_at_the_last_moment_from_which_a_draw_passes() {
-    let data = data(&OneWrite::new(Passes::WithLuck).page());
+    let data = data(&OneWrite::new(PassCondition::WithLuck).page());
     assert_eq!(outcomes(&data), json!(["lost", "durable"]));
     assert!(data["comparison"]["summary"].as_str().is_some_and(|text| text.contains("0.700 s")), "{data}");
     assert_eq!(data["comparison"]["deleted"], "");
@@ -142,8 +142,8 @@ fn the_branch_starts_at_the_last_moment_from_which_a_draw_passes() {
 
 #[test]
 fn a_step_is_deleted_if_no_reseeded_run_passes_or_can_be_recorded() {
-    let unrecorded = OneWrite { records_reseeded_runs: false, ..OneWrite::new(Passes::WithLuck) };
-    for world in [OneWrite::new(Passes::WithoutTheCrash), unrecorded] {
+    let unrecorded = OneWrite { records_reseeded_runs: false, ..OneWrite::new(PassCondition::WithLuck) };
+    for world in [OneWrite::new(PassCondition::WithoutTheCrash), unrecorded] {
         let data = data(&world.page());
         assert_eq!(outcomes(&data), json!(["lost", "durable"]));
         let deleted = data["comparison"]["deleted"].as_str().expect("text");
@@ -153,10 +153,10 @@ fn a_step_is_deleted_if_no_reseeded_run_passes_or_can_be_recorded() {
 
 #[test]
 fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
-    let few_runs = Bound { runs: 20, ..Bound::QUICK };
-    let no_time = Bound { time: Duration::ZERO, ..Bound::QUICK };
-    for (bound, runs) in [(Bound::QUICK, 8 + 3), (few_runs, 5), (no_time, 0)] {
-        let world = OneWrite { bound, ..OneWrite::new(Passes::Never) };
+    let few_runs = ShrinkLimits { runs: 20, ..ShrinkLimits::QUICK };
+    let no_time = ShrinkLimits { time: Duration::ZERO, ..ShrinkLimits::QUICK };
+    for (bound, runs) in [(ShrinkLimits::QUICK, 8 + 3), (few_runs, 5), (no_time, 0)] {
+        let world = OneWrite { bound, ..OneWrite::new(PassCondition::Never) };
         let data = data(&world.page());
         assert_eq!((outcomes(&data), world.runs.load(Ordering::Relaxed)), (json!(["lost"]), runs));
         assert!(data["comparison"].is_object() && data["failure"]["check"] == "vote", "{data}");
@@ -165,7 +165,7 @@ fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
 
 #[test]
 fn a_passing_run_is_not_compared() {
-    let world = OneWrite::new(Passes::Always);
+    let world = OneWrite::new(PassCondition::Always);
     let data = data(&world.page());
     assert_eq!((&data["comparison"], &data["failure"]), (&Value::Null, &Value::Null));
     assert_eq!(world.runs.load(Ordering::Relaxed), 0);
@@ -173,7 +173,7 @@ fn a_passing_run_is_not_compared() {
 
 #[test]
 fn recorded_text_cannot_change_the_markup() {
-    let page = OneWrite::new(Passes::WithLuck).page();
+    let page = OneWrite::new(PassCondition::WithLuck).page();
     assert_eq!(["<script", "</script", "<!--"].map(|markup| page.matches(markup).count()), [2, 2, 0]);
     assert!(page.contains("<title>&lt;/script&gt;&lt;!--&lt;script&gt;{{data}}{{script}}{{style}}</title>"));
     let data = data(&page);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clap::Parser;
 use serde_json::{Value, json};
-use symbolon_engine::cli::{Ended, ExportHistory, Misasked};
+use symbolon_engine::cli::{CommandStatus, ExportHistory, UsageError};
 use symbolon_engine::cluster::Script;
 use symbolon_engine::history::{Details, Format, Moment, ReturnBeforeCall, export};
 use symbolon_engine::{Bug, Failure, Inspection, KeyedRng, Plan as _, Reseed, RunMode, Verdict, World};
@@ -207,8 +207,8 @@ fn history(arguments: &str, out: &Path) -> u8 {
         return 2;
     };
     match command.history.run(&Recorder) {
-        Ok(Ended::Well) => 0,
-        Err(error) if error.is::<Misasked>() => 2,
+        Ok(CommandStatus::Well) => 0,
+        Err(error) if error.is::<UsageError>() => 2,
         _ => 1,
     }
 }

@@ -5,13 +5,13 @@
 use std::collections::VecDeque;
 
 use symbolon_engine::cluster::{Check, Effect, Event, Machine, Request, Schedule, Simulation, System};
-use symbolon_engine::history::{History, Kind, Scribe};
+use symbolon_engine::history::{History, HistoryEvent, HistoryWriter};
 use symbolon_engine::testing::assert_seeds_pass;
 use symbolon_engine::{KeyedRng, Plan, RunMode, Span, World};
 
 /// The behavior of a correct system.
 #[derive(Clone, Copy, Default)]
-struct Habits {
+struct TickerConfig {
     /// The number of messages with its clock's reading that a node sends to n1 on each tick.
     pings: usize,
     /// Whether a node begins the next write as soon as one is durable.
@@ -25,7 +25,7 @@ struct Habits {
 const TICK_MS: u64 = 100;
 
 struct Ticker {
-    habits: Habits,
+    habits: TickerConfig,
     index: u64,
     ticks: u64,
     /// The tick at which each request is answered, and its number.
@@ -71,7 +71,7 @@ impl Machine for Ticker {
     }
 }
 
-impl System for Habits {
+impl System for TickerConfig {
     type Machine = Ticker;
 
     const PROGRAM: &'static str = "tickers";
@@ -93,7 +93,7 @@ impl System for Habits {
     }
 }
 
-impl Check<Ticker> for Habits {
+impl Check<Ticker> for TickerConfig {
     fn on_unanswered(&mut self, request: &Request<u8>) -> Result<(), String> {
         if request.call == 1 { Err("a probe has no response".into()) } else { Ok(()) }
     }
@@ -111,7 +111,9 @@ fn plan(until: &str, steps: &[(u64, &str)]) -> Schedule<u8> {
 }
 
 fn history(steps: &[(u64, &str)]) -> Box<History> {
-    let verdict = Simulation::new(Habits { pings: 1, ..Habits::default() }).inspect(&plan("2s", steps), None).verdict;
+    let verdict = Simulation::new(TickerConfig { pings: 1, ..TickerConfig::default() })
+        .inspect(&plan("2s", steps), None)
+        .verdict;
     assert_eq!(verdict.failure, None, "{steps:?}");
     verdict.history.unwrap()
 }
@@ -131,7 +133,8 @@ fn a_node_stays_down_until_its_last_outage_ends() {
     ];
     for (steps, expected) in cases {
         let history = history(steps);
-        let starts = history.entries.iter().filter(|it| it.node == Some(0) && matches!(it.kind, Kind::Up { .. }));
+        let starts =
+            history.entries.iter().filter(|it| it.node == Some(0) && matches!(it.kind, HistoryEvent::Up { .. }));
         assert_eq!(starts.map(|entry| entry.at_ms).collect::<Vec<_>>(), expected, "{steps:?}");
     }
 }
@@ -160,28 +163,29 @@ fn the_heal_ends_a_slow_write() {
 
 #[test]
 fn a_machine_that_always_has_a_pending_write_passes() {
-    let world = Simulation::new(Habits { always_writes: true, ..Habits::default() });
+    let world = Simulation::new(TickerConfig { always_writes: true, ..TickerConfig::default() });
     assert_eq!(world.run(&plan("1s", &[]), RunMode::Plain).failure, None);
 }
 
 #[test]
 fn the_backlog_of_a_pause_is_not_an_endless_loop() {
-    let world = Simulation::new(Habits { pings: 20, ..Habits::default() });
+    let world = Simulation::new(TickerConfig { pings: 20, ..TickerConfig::default() });
     assert_eq!(world.run(&plan("55s", &[(10, "pause = '54s'")]), RunMode::Plain).failure, None);
 }
 
 #[test]
 fn repeated_probes_have_time_for_their_responses() {
-    let world = Simulation::new(Habits { response_ticks: 40, ..Habits::default() });
+    let world = Simulation::new(TickerConfig { response_ticks: 40, ..TickerConfig::default() });
     assert_eq!(world.run(&plan("1s", &[]), RunMode::Plain).failure, None);
 }
 
 #[test]
 fn the_time_to_leave_a_rejected_state_grows_with_the_settings() {
     for (recovery_ticks, deadline_ms, stable_ms) in [(150, 120_000, 1000), (140, 30_000, 10_000)] {
-        let world = Simulation::new(Habits { recovery_ticks, ..Habits::default() }).with_liveness(|liveness| {
-            (liveness.deadline, liveness.stable_for) = (Span::of_ms(deadline_ms), Span::of_ms(stable_ms));
-        });
+        let world =
+            Simulation::new(TickerConfig { recovery_ticks, ..TickerConfig::default() }).with_liveness(|liveness| {
+                (liveness.deadline, liveness.stable_for) = (Span::of_ms(deadline_ms), Span::of_ms(stable_ms));
+            });
         assert_eq!(world.run(&plan("1s", &[]), RunMode::Plain).failure, None, "{recovery_ticks}");
     }
 }
@@ -189,7 +193,7 @@ fn the_time_to_leave_a_rejected_state_grows_with_the_settings() {
 #[test]
 fn extreme_settings_give_valid_plans_that_pass() {
     let (zero, forever) = (Span::of_ms(0), Span::of_ms(u64::MAX));
-    let world = || Simulation::new(Habits::default());
+    let world = || Simulation::new(TickerConfig::default());
     let passing = [
         world().with_liveness(|liveness| (liveness.deadline, liveness.retry) = (forever, forever)),
         world().with_liveness(|liveness| (liveness.retry, liveness.stable_for) = (zero, zero)),
@@ -210,8 +214,9 @@ fn extreme_settings_give_valid_plans_that_pass() {
 
 #[test]
 fn the_explanation_of_a_run_that_is_too_long_to_record_says_so() {
-    let world = Simulation::new(Habits { pings: 1700, recovery_ticks: u64::MAX / 2, ..Habits::default() })
-        .with_liveness(|liveness| liveness.stable_for = Span::of_ms(0));
+    let world =
+        Simulation::new(TickerConfig { pings: 1700, recovery_ticks: u64::MAX / 2, ..TickerConfig::default() })
+            .with_liveness(|liveness| liveness.stable_for = Span::of_ms(0));
     let run = world.inspect(&plan("1s", &[]), None);
     assert!(run.verdict.history.unwrap().left_out > 0);
     assert!(run.story.iter().any(|sentence| sentence.text.contains("incomplete")), "{:#?}", run.story);
@@ -219,9 +224,9 @@ fn the_explanation_of_a_run_that_is_too_long_to_record_says_so() {
 
 #[test]
 fn a_large_cluster_records_fewer_entries() {
-    let mut scribe = Scribe::new(vec![String::new(); 1000]);
+    let mut scribe = HistoryWriter::new(vec![String::new(); 1000]);
     for _ in 0..20_001 {
-        scribe.entry(None, Kind::Heal, Vec::new());
+        scribe.entry(None, HistoryEvent::Heal, Vec::new());
     }
     assert_eq!((scribe.history.entries.len(), scribe.history.left_out), (20_000, 1));
 }

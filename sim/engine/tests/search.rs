@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Parser;
-use symbolon_engine::cli::{Ended, Search};
+use symbolon_engine::cli::{CommandStatus, Search};
 use symbolon_engine::cluster::Script;
 use symbolon_engine::search::{self, Branch, Exploration, Explorer};
 use symbolon_engine::{Bug, Failure, Plan as _, RunMode, Verdict, World};
@@ -100,10 +100,10 @@ fn a_search_around_a_scenario_runs_the_scenario_first() {
 }
 
 #[test]
-fn a_hunt_returns_the_failing_plan_or_ends_at_its_limit() {
-    let catch = search::hunt(&LOCK, 0, Duration::from_secs(60)).catch.expect("the lock opens");
+fn mutant_search_returns_the_failing_plan_or_stops_at_its_limit() {
+    let catch = search::find_mutant(&LOCK, 0, Duration::from_secs(60)).catch.expect("the lock opens");
     assert_eq!(right_digits(&catch.plan), DIGITS);
-    let hunt = search::hunt(&LOCK, 0, Duration::ZERO);
+    let hunt = search::find_mutant(&LOCK, 0, Duration::ZERO);
     assert!(hunt.catch.is_none() && hunt.runs == 1);
 }
 
@@ -122,8 +122,10 @@ fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
         let files = std::fs::read_dir(dir.path()).expect("the directory exists").flatten();
         (ended, files.flat_map(|file| std::fs::read_to_string(file.path())).collect::<Vec<_>>())
     };
-    assert!(matches!(search(&Lock { has_bug: false, ..LOCK }, "100"), (Ended::Well, files) if files.is_empty()));
+    assert!(
+        matches!(search(&Lock { has_bug: false, ..LOCK }, "100"), (CommandStatus::Well, files) if files.is_empty())
+    );
     let (ended, files) = search(&LOCK, "20000");
-    assert!(matches!(ended, Ended::Badly) && files.len() == 1);
+    assert!(matches!(ended, CommandStatus::Badly) && files.len() == 1);
     assert_eq!(Script::read("", &files[0]).map(|plan| right_digits(&plan)), Ok(DIGITS));
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use symbolon_engine::cluster::{
     Action, Check, Cluster, Effect, Event, Machine, Nodes, Request, Schedule, Scheduled, Simulation, System,
 };
-use symbolon_engine::history::{Fate, History, Loss, WriteOutcome};
+use symbolon_engine::history::{DeliveryOutcome, History, LossReason, WriteOutcome};
 use symbolon_engine::testing::{assert_mutants_caught, assert_seeds_pass};
 use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, Reseed, RunMode, Span, World};
 
@@ -118,14 +118,14 @@ impl System for Loggers {
     }
 
     fn check(&self) -> Box<dyn Check<Logger>> {
-        Box::new(Forbidden)
+        Box::new(LoggerCheck)
     }
 }
 
 /// No disk may contain 13, and a request for 14 requires a response.
-struct Forbidden;
+struct LoggerCheck;
 
-impl Check<Logger> for Forbidden {
+impl Check<Logger> for LoggerCheck {
     fn invariants(&mut self, nodes: &Nodes<'_, Logger>) -> Result<(), String> {
         let has_it = |(node, _): &(usize, &Logger)| nodes.disk(*node).is_some_and(|disk| disk.contains(&13));
         nodes.running().find(has_it).map_or(Ok(()), |(node, _)| Err(format!("{} stored 13", nodes.names()[node])))
@@ -188,7 +188,11 @@ fn partitions_cut_exactly_their_links_until_they_end() {
     ];
     for (on, action, links) in cases {
         let history = history(&[(250, on, action)]);
-        let cut: Vec<_> = history.messages.iter().filter(|message| message.fate == Fate::Lost(Loss::Cut)).collect();
+        let cut: Vec<_> = history
+            .messages
+            .iter()
+            .filter(|message| message.fate == DeliveryOutcome::Lost(LossReason::Cut))
+            .collect();
         assert!(cut.iter().all(|message| (250..750).contains(&message.sent_ms)), "{action}");
         let cut: BTreeSet<_> = cut.iter().map(|message| (message.from, message.to)).collect();
         assert_eq!(cut.into_iter().collect::<Vec<_>>(), links, "{action}");
@@ -440,7 +444,7 @@ fn a_system_without_clients_gets_no_requests_and_its_plans_can_be_saved() {
 
 #[test]
 fn a_plan_keeps_requests_with_any_64_bit_number() {
-    let step = Scheduled::new(Span::of_ms(1), Some("n1"), Action::Call(counter::Ask::Add(u64::MAX)));
+    let step = Scheduled::new(Span::of_ms(1), Some("n1"), Action::Call(counter::CounterRequest::Add(u64::MAX)));
     let mut plan = Simulation::new(counter::Counters).draw(u64::MAX);
     plan.steps = vec![step];
     assert_eq!(Plan::read("plan.toml", &plan.text()), Ok(plan));

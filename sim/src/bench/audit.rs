@@ -8,43 +8,43 @@ use rusqlite::Connection;
 use serde_json::json;
 use symbolon_core::time::Wall;
 
-use super::Pace;
-use super::figure::{Figure, Wanted};
-use super::pages::{PEOPLE_PER_APP, TEAM, fill, get, login_name};
+use super::BenchConfig;
+use super::figure::{Figure, Goal};
+use super::pages::{TEAM, USERS_PER_APP, get, login_name, populate};
+use crate::modes::live::api::Session;
+use crate::modes::live::cluster::{PASSWORD, USER};
+use crate::modes::live::http::HttpRequest;
+use crate::modes::live::{Cluster, Layout, proc};
 use crate::numbers::quantile;
-use crate::report::remark;
-use crate::worlds::live::api::Session;
-use crate::worlds::live::cluster::{PASSWORD, USER};
-use crate::worlds::live::http::HttpRequest;
-use crate::worlds::live::{Cluster, Layout, proc};
+use crate::report::print_note;
 
-const WANTED_MS: f64 = 100.0;
+const GOAL_MS: f64 = 100.0;
 /// The memory that the long log may add. This allows for the variation between two starts.
-const WANTED_MIB: f64 = 16.0;
+const GOAL_MIB: f64 = 16.0;
 /// The period that the log covers.
 const PERIOD_MS: u64 = 300 * 86_400_000;
 const BULK: &str = "/ui/bulk";
-const INDEXED_WITHIN: Duration = Duration::from_secs(600);
+const INDEX_TIMEOUT: Duration = Duration::from_secs(600);
 
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::lay_out(&Layout { tls: false, ..Layout::of(1) }).await?;
     cluster.start().await?;
     let (node, now) =
         (&cluster.nodes()[0], Wall::from_seconds(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs()));
-    remark(&format!("creating {} users …", pace.people));
+    print_note(&format!("creating {} users …", config.page_users));
     let admin = node.api.login(USER, PASSWORD).await?;
-    let app = fill(&node.api, &admin, pace.people, pace.people.div_ceil(PEOPLE_PER_APP)).await?;
-    let pages = pages(pace, &app, now);
+    let app = populate(&node.api, &admin, config.page_users, config.page_users.div_ceil(USERS_PER_APP)).await?;
+    let pages = pages(config, &app, now);
     node.stop().await?;
-    let (_, short_mib) = visit(&cluster, &pages, pace.visits / 10).await?;
+    let (_, short_mib) = visit(&cluster, &pages, config.visits / 10).await?;
 
-    remark(&format!("adding {} audit entries …", pace.audit_entries));
+    print_note(&format!("adding {} audit entries …", config.audit_entries));
     node.stop().await?;
     let mut database = Connection::open(node.database())?;
     let transaction = database.transaction()?;
-    for number in 0..pace.audit_entries {
+    for number in 0..config.audit_entries {
         let insert = "INSERT INTO audit (at_ms, line, entry_id) VALUES (?1, ?2, ?3)";
-        transaction.prepare_cached(insert)?.execute(entry(pace, &app, now, number))?;
+        transaction.prepare_cached(insert)?.execute(entry(config, &app, now, number))?;
     }
     transaction.commit()?;
     database.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)")?;
@@ -55,23 +55,22 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let unindexed = "SELECT (SELECT max(id) FROM audit) - coalesce(max(id), 0) FROM audit INDEXED BY audit_blocks \
                      WHERE block_header IS NOT NULL";
     while database.query_row(unindexed, [], |row| row.get::<_, i64>(0))? > 1000 {
-        ensure!(begin.elapsed() < INDEXED_WITHIN, "the node did not index its audit log");
+        ensure!(begin.elapsed() < INDEX_TIMEOUT, "the node did not index its audit log");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let indexing = Figure::new("audit.indexing", begin.elapsed().as_secs_f64(), "s");
     node.stop().await?;
     drop(database);
 
-    let (mut figures, long_mib) = visit(&cluster, &pages, pace.visits).await?;
+    let (mut figures, long_mib) = visit(&cluster, &pages, config.visits).await?;
     cluster.end().await?;
     figures.extend([indexing, Figure::new("audit.resident", long_mib, "MiB")]);
-    figures
-        .push(Figure::new("audit.resident.growth", long_mib - short_mib, "MiB").wanted(Wanted::AtMost(WANTED_MIB)));
+    figures.push(Figure::new("audit.resident.growth", long_mib - short_mib, "MiB").with_goal(Goal::AtMost(GOAL_MIB)));
     Ok(figures)
 }
 
-fn pages(pace: &Pace, app: &str, now: Wall) -> Vec<(&'static str, String)> {
-    let (user, midway_ms) = (login_name(pace.people / 2 + 7), now.0 - PERIOD_MS / 2);
+fn pages(config: &BenchConfig, app: &str, now: Wall) -> Vec<(&'static str, String)> {
+    let (user, midway_ms) = (login_name(config.page_users / 2 + 7), now.0 - PERIOD_MS / 2);
     vec![
         ("latest", "/ui/audit".to_owned()),
         ("older", format!("/ui/audit?before={midway_ms}.0")),
@@ -116,7 +115,7 @@ async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Re
         }
         times_us.sort_unstable();
         let p99_ms = f64::from(quantile(&times_us, 0.99).unwrap_or_default()) / 1000.0;
-        figures.push(Figure::new(format!("audit.{name}.p99"), p99_ms, "ms").wanted(Wanted::AtMost(WANTED_MS)));
+        figures.push(Figure::new(format!("audit.{name}.p99"), p99_ms, "ms").with_goal(Goal::AtMost(GOAL_MS)));
     }
     let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
     Ok((figures, resident as f64 / f64::from(1 << 20)))
@@ -137,12 +136,12 @@ fn bulk_request(admin: &Session, list: &str) -> HttpRequest {
 }
 
 /// Half of the entries are a peer's changes that arrive up to an hour late. The others are tokens and sign-ins.
-fn entry(pace: &Pace, app: &str, now: Wall, number: u64) -> (i64, Vec<u8>, Option<[u8; 16]>) {
-    let index = number * 7919 % pace.people;
+fn entry(config: &BenchConfig, app: &str, now: Wall, number: u64) -> (i64, Vec<u8>, Option<[u8; 16]>) {
+    let index = number * 7919 % config.page_users;
     let (user, id, peer) = (login_name(index), format!("{number:032x}"), "5f".repeat(16));
     let (mut at_ms, visitor) =
-        (now.0 - PERIOD_MS + PERIOD_MS / pace.audit_entries * number, "anonymous at 192.0.2.1");
-    let mut entry = match (number + number / pace.people) % 10 {
+        (now.0 - PERIOD_MS + PERIOD_MS / config.audit_entries * number, "anonymous at 192.0.2.1");
+    let mut entry = match (number + number / config.page_users) % 10 {
         0 => {
             json!({ "actor": visitor, "action": "login", "subject": user, "refused": "incorrect username or password" })
         }

@@ -1,5 +1,5 @@
-//! Bare HTTP handlers to compare a node with: the same web framework and the same cryptography, without state and
-//! without rules.
+//! Minimal HTTP handlers that serve as the baseline for benchmarks. They use the same web framework and cryptography
+//! as a node, but have no state and enforce no policy.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -24,11 +24,11 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use super::bare_flow;
-use symbolon_engine::cli::Ended;
+use symbolon_engine::cli::CommandStatus;
 
 /// The options of the bare handlers.
 #[derive(Args)]
-pub struct Bare {
+pub struct BaselineArgs {
     /// The port on 127.0.0.1.
     #[arg(long)]
     port: u16,
@@ -81,7 +81,7 @@ struct TokenReply {
 }
 
 /// Serves the handlers until the process ends. `TOKIO_WORKER_THREADS` sets the number of threads, as for the node.
-pub fn bare(arguments: &Bare) -> Result<Ended> {
+pub fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING)
@@ -93,7 +93,7 @@ pub fn bare(arguments: &Bare) -> Result<Ended> {
         let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await?;
         if let Some(dir) = &arguments.flows {
             bare_flow::serve(keys, listener, dir).await?;
-            return Ok(Ended::Well);
+            return Ok(CommandStatus::Well);
         }
         let router = Router::new()
             .route("/token", post(token))
@@ -103,7 +103,7 @@ pub fn bare(arguments: &Bare) -> Result<Ended> {
         // Setting `TCP_NODELAY` fails only for a connection that is closed already.
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
         axum::serve(listener, router).await?;
-        Ok(Ended::Well)
+        Ok(CommandStatus::Well)
     })
 }
 
@@ -112,7 +112,7 @@ async fn token(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
-    let client = basic(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
+    let client = basic_client_id(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
     let form: TokenForm = serde_urlencoded::from_bytes(&body).map_err(|_| StatusCode::BAD_REQUEST)?;
     if form.grant_type != "client_credentials" {
         return Err(StatusCode::BAD_REQUEST);
@@ -127,7 +127,7 @@ async fn introspect(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
-    basic(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
+    basic_client_id(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
     let form: IntrospectForm = serde_urlencoded::from_bytes(&body).map_err(|_| StatusCode::BAD_REQUEST)?;
     let claims = verify(&keys, &form.token).ok_or(StatusCode::BAD_REQUEST)?;
     let reply = serde_json::json!({"active": true, "sub": claims["sub"], "client_id": claims["client_id"],
@@ -136,7 +136,7 @@ async fn introspect(
 }
 
 /// The client id in the `Authorization` header. Any secret is accepted, but not an empty one.
-pub(super) fn basic(headers: &HeaderMap) -> Option<String> {
+pub(super) fn basic_client_id(headers: &HeaderMap) -> Option<String> {
     let encoded = headers.get(header::AUTHORIZATION)?.to_str().ok()?.strip_prefix("Basic ")?;
     let pair = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
     let (id, secret) = pair.split_once(':')?;

@@ -1,5 +1,5 @@
-//! Bare handlers for the code flow, to compare a node with: the same TLS, the same signatures and sealed values with
-//! the same library, and one durable write for each code. They have no rules, and trust every app.
+//! Baseline handlers for the authorization code flow. Like a node, they use TLS, sign and encrypt values with the
+//! same library, and make one durable write per code. They enforce no policy and trust every app.
 
 use std::path::Path;
 use std::sync::{Arc, mpsc};
@@ -24,16 +24,16 @@ use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::bare::{BareKeys, basic, issue};
+use super::bare::{BareKeys, basic_client_id, issue};
 
-struct Flow {
+struct FlowState {
     keys: BareKeys,
-    sealing: LessSafeKey,
-    redeemed: mpsc::Sender<Redeemed>,
+    cipher: LessSafeKey,
+    redeemed: mpsc::Sender<Redemption>,
 }
 
 /// A redeemed code that has to be stored, and the channel on which its request waits for the write.
-type Redeemed = (String, oneshot::Sender<()>);
+type Redemption = (String, oneshot::Sender<()>);
 
 #[derive(Deserialize)]
 struct AuthorizationRequest {
@@ -59,7 +59,7 @@ struct FlowReply {
 }
 
 /// Accepts connections over TLS.
-struct OverTls {
+struct TlsListener {
     listener: TcpListener,
     acceptor: TlsAcceptor,
 }
@@ -68,8 +68,8 @@ struct OverTls {
 pub(super) async fn serve(keys: BareKeys, listener: TcpListener, dir: &Path) -> Result<()> {
     let mut key = [0; 32];
     aws_lc_rs::rand::fill(&mut key)?;
-    let sealing = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key)?);
-    let flow = Arc::new(Flow { keys, sealing, redeemed: start_store(&dir.join("bare.db"))? });
+    let cipher = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key)?);
+    let flow = Arc::new(FlowState { keys, cipher, redeemed: start_store(&dir.join("bare.db"))? });
     let router = Router::new()
         .route("/api/auth/login", post(log_in))
         .route("/authorize", get(authorize))
@@ -81,17 +81,17 @@ pub(super) async fn serve(keys: BareKeys, listener: TcpListener, dir: &Path) -> 
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(chain, PrivateKeyDer::from_pem_file(dir.join("node.key"))?)?;
-    axum::serve(OverTls { listener, acceptor: TlsAcceptor::from(Arc::new(config)) }, router).await?;
+    axum::serve(TlsListener { listener, acceptor: TlsAcceptor::from(Arc::new(config)) }, router).await?;
     Ok(())
 }
 
 /// Starts the thread that writes. Codes that wait at the same time share a transaction, as they do in a node.
-fn start_store(path: &Path) -> Result<mpsc::Sender<Redeemed>> {
+fn start_store(path: &Path) -> Result<mpsc::Sender<Redemption>> {
     let connection = Connection::open(path)?;
     connection.pragma_update(None, "journal_mode", "WAL")?;
     connection.pragma_update(None, "synchronous", "FULL")?;
     connection.execute_batch("CREATE TABLE redeemed (code TEXT PRIMARY KEY) WITHOUT ROWID, STRICT;")?;
-    let (redeemed, queue) = mpsc::channel::<Redeemed>();
+    let (redeemed, queue) = mpsc::channel::<Redemption>();
     let write = move || -> rusqlite::Result<()> {
         while let Ok(first) = queue.recv() {
             let transaction = connection.unchecked_transaction()?;
@@ -110,34 +110,34 @@ fn start_store(path: &Path) -> Result<mpsc::Sender<Redeemed>> {
     Ok(redeemed)
 }
 
-async fn log_in(State(flow): State<Arc<Flow>>) -> Result<impl IntoResponse, StatusCode> {
+async fn log_in(State(flow): State<Arc<FlowState>>) -> Result<impl IntoResponse, StatusCode> {
     let session = flow
-        .hide(b"somebody who signed in a moment ago, with a password")
+        .encrypt(b"somebody who signed in a moment ago, with a password")
         .ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(([(header::SET_COOKIE, format!("session={session}; Path=/"))], axum::Json(serde_json::json!({}))))
 }
 
 async fn authorize(
-    State(flow): State<Arc<Flow>>,
+    State(flow): State<Arc<FlowState>>,
     headers: HeaderMap,
     Query(request): Query<AuthorizationRequest>,
 ) -> Result<impl IntoResponse, StatusCode> {
     let cookie = headers.get(header::COOKIE).and_then(|cookie| cookie.to_str().ok()?.strip_prefix("session="));
-    let mut person = cookie.and_then(|session| flow.show(session)).ok_or(StatusCode::UNAUTHORIZED)?;
+    let mut person = cookie.and_then(|session| flow.decrypt(session)).ok_or(StatusCode::UNAUTHORIZED)?;
     person.extend_from_slice(request.code_challenge.as_bytes());
-    let code = flow.seal(&person).ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
+    let code = flow.sign_and_encrypt(&person).ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok((StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}?code={code}", request.redirect_uri))]))
 }
 
 async fn token(
-    State(flow): State<Arc<Flow>>,
+    State(flow): State<Arc<FlowState>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
     let request: TokenRequest = serde_urlencoded::from_bytes(&body).map_err(|_| StatusCode::BAD_REQUEST)?;
-    let client = basic(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
-    let sealed = request.code.as_ref().or(request.refresh_token.as_ref()).ok_or(StatusCode::BAD_REQUEST)?;
-    let person = flow.show(sealed).ok_or(StatusCode::BAD_REQUEST)?;
+    let client = basic_client_id(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
+    let encrypted = request.code.as_ref().or(request.refresh_token.as_ref()).ok_or(StatusCode::BAD_REQUEST)?;
+    let person = flow.decrypt(encrypted).ok_or(StatusCode::BAD_REQUEST)?;
     let mut refresh_token = None;
     if let Some(code) = request.code {
         let challenge = symbolon_core::oauth::challenge(&request.code_verifier.unwrap_or_default());
@@ -147,45 +147,46 @@ async fn token(
         let (written, wait) = oneshot::channel();
         flow.redeemed.send((code, written)).map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
         wait.await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
-        refresh_token = flow.seal(&person);
+        refresh_token = flow.sign_and_encrypt(&person);
     }
     let granted = || {
         let [access_token, id_token] = [issue(&flow.keys, &client)?, issue(&flow.keys, &client)?];
-        let person = flow.hide(&person)?;
+        let person = flow.encrypt(&person)?;
         Some(FlowReply { access_token, id_token, refresh_token, person, token_type: "Bearer", expires_in: 600 })
     };
     let reply = granted().ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(([(header::CACHE_CONTROL, "no-store")], axum::Json(reply)))
 }
 
-impl Flow {
-    /// Signs and hides a value.
-    fn seal(&self, value: &[u8]) -> Option<String> {
+impl FlowState {
+    /// Signs and encrypts a value.
+    fn sign_and_encrypt(&self, value: &[u8]) -> Option<String> {
         let signature = self.keys.sign(value)?;
-        self.hide(&[signature.as_ref(), value].concat())
+        self.encrypt(&[signature.as_ref(), value].concat())
     }
 
-    fn hide(&self, value: &[u8]) -> Option<String> {
+    fn encrypt(&self, value: &[u8]) -> Option<String> {
         let mut nonce = [0; NONCE_LEN];
         aws_lc_rs::rand::fill(&mut nonce).ok()?;
-        let (mut hidden, unique) = (value.to_vec(), Nonce::assume_unique_for_key(nonce));
-        self.sealing.seal_in_place_append_tag(unique, Aad::empty(), &mut hidden).ok()?;
-        Some(URL_SAFE_NO_PAD.encode([&nonce, hidden.as_slice()].concat()))
+        let (mut ciphertext, unique) = (value.to_vec(), Nonce::assume_unique_for_key(nonce));
+        self.cipher.seal_in_place_append_tag(unique, Aad::empty(), &mut ciphertext).ok()?;
+        Some(URL_SAFE_NO_PAD.encode([&nonce, ciphertext.as_slice()].concat()))
     }
 
-    /// Opens a sealed value. Nodes cache their own signatures, and do not verify them again.
-    fn show(&self, hidden: &str) -> Option<Vec<u8>> {
-        let bytes = URL_SAFE_NO_PAD.decode(hidden).ok()?;
-        let (nonce, hidden) = bytes.split_first_chunk::<NONCE_LEN>()?;
-        let mut value = hidden.to_vec();
+    /// Decrypts a value without verifying its signature, because nodes cache their own signatures and do not verify
+    /// them again.
+    fn decrypt(&self, ciphertext: &str) -> Option<Vec<u8>> {
+        let bytes = URL_SAFE_NO_PAD.decode(ciphertext).ok()?;
+        let (nonce, ciphertext) = bytes.split_first_chunk::<NONCE_LEN>()?;
+        let mut value = ciphertext.to_vec();
         let nonce = Nonce::assume_unique_for_key(*nonce);
-        let length = self.sealing.open_in_place(nonce, Aad::empty(), &mut value).ok()?.len();
+        let length = self.cipher.open_in_place(nonce, Aad::empty(), &mut value).ok()?.len();
         value.truncate(length);
         Some(value)
     }
 }
 
-impl axum::serve::Listener for OverTls {
+impl axum::serve::Listener for TlsListener {
     type Io = TlsStream<TcpStream>;
     type Addr = std::net::SocketAddr;
 

@@ -14,13 +14,13 @@ const MAX_DEPTH: usize = 4;
 pub fn collect(root: &Path) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     if root.is_dir() {
-        look(root, root, 0, &mut figures)?;
+        collect_from(root, root, 0, &mut figures)?;
     }
     figures.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(figures)
 }
 
-fn look(root: &Path, dir: &Path, depth: usize, figures: &mut Vec<Figure>) -> Result<()> {
+fn collect_from(root: &Path, dir: &Path, depth: usize, figures: &mut Vec<Figure>) -> Result<()> {
     let estimates = dir.join("new/estimates.json");
     if estimates.is_file() {
         let text = std::fs::read_to_string(&estimates)?;
@@ -32,7 +32,7 @@ fn look(root: &Path, dir: &Path, depth: usize, figures: &mut Vec<Figure>) -> Res
         for entry in std::fs::read_dir(dir)? {
             let path = entry?.path();
             if path.is_dir() {
-                look(root, &path, depth + 1, figures)?;
+                collect_from(root, &path, depth + 1, figures)?;
             }
         }
     }

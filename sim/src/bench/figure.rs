@@ -13,25 +13,25 @@ pub struct Figure {
     pub unit: &'static str,
     /// A simpler reference, measured in the same run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub ceiling: Option<Ceiling>,
+    pub ceiling: Option<Baseline>,
     /// The value, divided by that of the reference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ratio: Option<f64>,
     /// The bound that the figure should keep.
     #[serde(skip)]
-    pub wanted: Option<Wanted>,
+    pub wanted: Option<Goal>,
 }
 
 /// A reference for a figure: the same quantity, measured on a simpler system.
 #[derive(Clone, Debug, Serialize)]
-pub struct Ceiling {
+pub struct Baseline {
     pub name: String,
     pub value: f64,
 }
 
 /// A bound on the ratio if there is a reference, otherwise on the value.
 #[derive(Clone, Copy, Debug)]
-pub enum Wanted {
+pub enum Goal {
     AtLeast(f64),
     AtMost(f64),
 }
@@ -43,13 +43,13 @@ impl Figure {
     }
 
     /// Adds a reference to compare with.
-    pub fn under(mut self, name: impl Into<String>, value: f64) -> Figure {
+    pub fn with_baseline(mut self, name: impl Into<String>, value: f64) -> Figure {
         self.ratio = (value > 0.0).then(|| self.value / value);
-        self.ceiling = Some(Ceiling { name: name.into(), value });
+        self.ceiling = Some(Baseline { name: name.into(), value });
         self
     }
 
-    pub fn wanted(mut self, wanted: Wanted) -> Figure {
+    pub fn with_goal(mut self, wanted: Goal) -> Figure {
         self.wanted = Some(wanted);
         self
     }
@@ -57,8 +57,8 @@ impl Figure {
     fn verdict(&self) -> String {
         let measured = if self.ceiling.is_some() { self.ratio } else { Some(self.value) };
         match (self.wanted, measured) {
-            (Some(Wanted::AtLeast(bound)), Some(measured)) => format!("{} ≥ {bound}", mark(measured >= bound)),
-            (Some(Wanted::AtMost(bound)), Some(measured)) => format!("{} ≤ {bound}", mark(measured <= bound)),
+            (Some(Goal::AtLeast(bound)), Some(measured)) => format!("{} ≥ {bound}", mark(measured >= bound)),
+            (Some(Goal::AtMost(bound)), Some(measured)) => format!("{} ≤ {bound}", mark(measured <= bound)),
             (Some(_) | None, _) => String::new(),
         }
     }

@@ -1,5 +1,5 @@
-//! Measures the code flow of people who are signed in, and the refresh of their tokens, over TLS: a node against bare
-//! handlers. Only processor time is compared, since the clients work more than either server.
+//! Benchmarks the authorization code flow for signed-in users, and token refreshes, over TLS against the baseline
+//! handlers. Only CPU time is compared, because the clients do more work than either server.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,27 +9,27 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use tokio::task::JoinSet;
 
-use super::Pace;
-use super::figure::{Figure, Wanted};
+use super::BenchConfig;
+use super::figure::{Figure, Goal};
 use super::tokens::{bare_client, launch_bare};
-use crate::plan::verb::{Auth, Authorize, CreateClient};
-use crate::worlds::live::api::{Api, Client, Session};
-use crate::worlds::live::cluster::{PASSWORD, USER};
-use crate::worlds::live::dial::{Trust, loopback};
-use crate::worlds::live::{Cluster, Layout, proc};
-use crate::worlds::{Heard, redemption, refreshing};
+use crate::modes::live::api::{Api, Client, Session};
+use crate::modes::live::cluster::{PASSWORD, USER};
+use crate::modes::live::dial::{Trust, loopback};
+use crate::modes::live::{Cluster, Layout, proc};
+use crate::modes::{CallResult, redemption_form, refresh_form};
+use crate::plan::action::{Auth, Authorize, CreateClient};
 
-/// The number of people, each with a connection. One person alone would be signed out after 16,384 codes.
-const PEOPLE: usize = 16;
+/// The number of users, each with one connection. A single user would be signed out after 16,384 codes.
+const USER_COUNT: usize = 16;
 
-/// A server under measurement, and the people who sign in to an app through it.
+/// A server under test, and the users who sign in to an app through it.
 struct FlowServer {
     pid: u32,
-    people: Vec<Person>,
+    users: Vec<FlowUser>,
 }
 
-/// Somebody who is signed in, and the refresh token that the app has for them.
-struct Person {
+/// A signed-in user, and the app's refresh token for that user.
+struct FlowUser {
     api: Api,
     app: Arc<Client>,
     session: Session,
@@ -44,29 +44,29 @@ struct FlowCost {
 }
 
 /// Measures the node and the bare handlers in turns, and compares them.
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::lay_out(&Layout::of(1)).await?;
     cluster.start().await?;
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let mut ours =
-        FlowServer { pid: node.pid().await?, people: sign_in(&node.api, register(&node.api).await?).await? };
+        FlowServer { pid: node.pid().await?, users: sign_in(&node.api, register(&node.api).await?).await? };
     let dir = cluster.dir().to_str().context("the directory path is not valid UTF-8")?;
     let (process, port) = launch_bare(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
     let trust = Trust::pinned(CertificateDer::from_pem_file(
         cluster.ca_file().context("the cluster has no CA certificate")?,
     )?)?;
     let mut bare =
-        FlowServer { pid: process.pid(), people: sign_in(&Api::new(loopback(port, trust)), bare_client()).await? };
+        FlowServer { pid: process.pid(), users: sign_in(&Api::new(loopback(port, trust)), bare_client()).await? };
     let mut figures = Vec::new();
-    for (name, is_refresh, goal) in [("code_flow", false, Some(Wanted::AtMost(1.6))), ("refresh", true, None)] {
+    for (name, is_refresh, goal) in [("code_flow", false, Some(Goal::AtMost(1.6))), ("refresh", true, None)] {
         let (mut our_sum, mut bare_sum) = (FlowCost::default(), FlowCost::default());
-        for turn in 0..pace.slices * 2 {
+        for turn in 0..config.slices * 2 {
             let (side, sum) =
                 if turn % 4 == 0 || turn % 4 == 3 { (&mut bare, &mut bare_sum) } else { (&mut ours, &mut our_sum) };
-            side.slice(is_refresh, pace.slice, sum).await?;
+            side.slice(is_refresh, config.slice, sum).await?;
         }
         let cpu = Figure::new(format!("{name}.cpu"), our_sum.cpu_us(), "µs");
-        let cpu = cpu.under(format!("bare.{name}.cpu"), bare_sum.cpu_us());
+        let cpu = cpu.with_baseline(format!("bare.{name}.cpu"), bare_sum.cpu_us());
         figures.push(Figure { wanted: goal, ..cpu });
     }
     process.stop().await?;
@@ -74,23 +74,23 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Adds the people and the app to the node.
+/// Adds the users and the app to the node.
 async fn register(api: &Api) -> Result<Client> {
     let admin = api.login(USER, PASSWORD).await?;
-    for number in 0..PEOPLE {
+    for number in 0..USER_COUNT {
         api.add_user(&admin, &name(number), Some(PASSWORD), false).await?;
     }
     let auth = Auth::ClientSecretBasic;
     api.create(&admin, &CreateClient { client: "bench".into(), auth, app: true, ..CreateClient::default() }).await
 }
 
-async fn sign_in(api: &Api, app: Client) -> Result<Vec<Person>> {
-    let (app, mut people) = (Arc::new(app), Vec::with_capacity(PEOPLE));
-    for number in 0..PEOPLE {
+async fn sign_in(api: &Api, app: Client) -> Result<Vec<FlowUser>> {
+    let (app, mut users) = (Arc::new(app), Vec::with_capacity(USER_COUNT));
+    for number in 0..USER_COUNT {
         let session = api.login(&name(number), PASSWORD).await?;
-        people.push(Person { api: api.clone(), app: app.clone(), session, refresh: String::new() });
+        users.push(FlowUser { api: api.clone(), app: app.clone(), session, refresh: String::new() });
     }
-    Ok(people)
+    Ok(users)
 }
 
 fn name(number: usize) -> String {
@@ -98,24 +98,24 @@ fn name(number: usize) -> String {
 }
 
 impl FlowServer {
-    /// Has all people get tokens at the same time, again and again for this long.
-    async fn slice(&mut self, by_refresh: bool, lasts: Duration, sum: &mut FlowCost) -> Result<()> {
+    /// Requests tokens for all users concurrently and repeatedly, for the given duration.
+    async fn slice(&mut self, by_refresh: bool, duration: Duration, sum: &mut FlowCost) -> Result<()> {
         let cpu = || proc::cpu(self.pid).context("cannot read the server's CPU time");
-        let (before, until) = (cpu()?, Instant::now() + lasts);
+        let (before, until) = (cpu()?, Instant::now() + duration);
         let mut tasks = JoinSet::new();
-        for mut person in self.people.drain(..) {
+        for mut user in self.users.drain(..) {
             tasks.spawn(async move {
                 let mut count = 0;
                 while Instant::now() < until {
-                    person.get_tokens(by_refresh).await?;
+                    user.get_tokens(by_refresh).await?;
                     count += 1;
                 }
-                anyhow::Ok((person, count))
+                anyhow::Ok((user, count))
             });
         }
         while let Some(done) = tasks.join_next().await {
-            let (person, count) = done??;
-            self.people.push(person);
+            let (user, count) = done??;
+            self.users.push(user);
             sum.count += count;
         }
         sum.cpu += cpu()?.saturating_sub(before);
@@ -123,24 +123,24 @@ impl FlowServer {
     }
 }
 
-impl Person {
-    /// The app gets tokens for this person: by a code, or by the refresh token that it has.
+impl FlowUser {
+    /// Obtains tokens for this user, with either a new authorization code or the stored refresh token.
     async fn get_tokens(&mut self, by_refresh: bool) -> Result<()> {
         let code;
         let form = if by_refresh {
-            refreshing(&self.refresh)
+            refresh_form(&self.refresh)
         } else {
-            let how = Authorize {
+            let request = Authorize {
                 code: String::new(),
                 client: String::new(),
                 session: String::new(),
                 allows: false,
                 offline: false,
             };
-            code = self.api.authorize(&self.app, &self.session, &how).await?;
-            redemption(&code)
+            code = self.api.authorize(&self.app, &self.session, &request).await?;
+            redemption_form(&code)
         };
-        let Heard::Tokens { refresh, id: Some(_), .. } = self.api.tokens(&self.app, form).await? else {
+        let CallResult::Tokens { refresh, id: Some(_), .. } = self.api.tokens(&self.app, form).await? else {
             bail!("the response contains no ID token");
         };
         self.refresh = refresh.unwrap_or_else(|| std::mem::take(&mut self.refresh));

@@ -13,13 +13,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::json;
 
-use super::Pace;
-use super::figure::{Figure, Wanted};
-use super::tokens::{Side, Sum, launch_bare};
-use crate::worlds::client::http::{HttpRequest, Reply};
-use crate::worlds::live::api::Api;
-use crate::worlds::live::cluster::{PASSWORD, USER};
-use crate::worlds::live::{Cluster, Layout};
+use super::BenchConfig;
+use super::figure::{Figure, Goal};
+use super::tokens::{LoadTarget, LoadTotals, launch_bare};
+use crate::modes::client::http::{HttpRequest, Reply};
+use crate::modes::live::api::Api;
+use crate::modes::live::cluster::{PASSWORD, USER};
+use crate::modes::live::{Cluster, Layout};
 
 const CHECK: &str = "/forward-auth/app0/check";
 const COOKIE: &str = "__Host-symbolon_site=";
@@ -45,7 +45,7 @@ const HEADERS: [(&str, &str); 14] = [
     ("x-forwarded-uri", "/pages/start?tab=2"),
 ];
 
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let workers = std::thread::available_parallelism()?.get();
     let mut cluster = Cluster::lay_out(&Layout { tls: false, workers: Some(workers), ..Layout::of(1) }).await?;
     cluster.start().await?;
@@ -53,37 +53,39 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let cookie = sign_in(&node.api).await?;
     let (process, port) = launch_bare(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
     let mut sides = [
-        (Side::of(node.port, node.pid().await?), request(&cookie), Sum::default()),
-        (Side::of(port, process.pid()), request(&bare_cookie(cookie.len())?), Sum::default()),
+        (LoadTarget::new(node.port, node.pid().await?), request(&cookie), LoadTotals::default()),
+        (LoadTarget::new(port, process.pid()), request(&bare_cookie(cookie.len())?), LoadTotals::default()),
     ];
-    for turn in 0..pace.slices * 2 {
+    for turn in 0..config.slices * 2 {
         let (side, request, sum) = &mut sides[usize::from(turn % 4 == 0 || turn % 4 == 3)];
-        sum.slice(side, request, pace.slice).await?;
+        sum.slice(side, request, config.slice).await?;
     }
     process.stop().await?;
     cluster.end().await?;
     let [(.., ours), (.., bare)] = sides;
-    let cpu = Figure::new("forward_auth.cpu", ours.cpu_us(), "µs").under("bare.forward_auth.cpu", bare.cpu_us());
-    let rate = Figure::new("forward_auth.rate", ours.per_s(), "1/s").under("bare.forward_auth.rate", bare.per_s());
-    Ok(vec![cpu.wanted(Wanted::AtMost(1.5)), rate])
+    let cpu =
+        Figure::new("forward_auth.cpu", ours.cpu_us(), "µs").with_baseline("bare.forward_auth.cpu", bare.cpu_us());
+    let rate =
+        Figure::new("forward_auth.rate", ours.per_s(), "1/s").with_baseline("bare.forward_auth.rate", bare.per_s());
+    Ok(vec![cpu.with_goal(Goal::AtMost(1.5)), rate])
 }
 
 /// Creates the apps and a user, signs in to the first app, and returns the site's cookie with its name.
 async fn sign_in(api: &Api) -> Result<String> {
     let admin = api.login(USER, PASSWORD).await?;
     for group in GROUPS {
-        api.order(&admin, Method::PUT, &format!("/api/admin/groups/{group}"), json!({})).await?;
+        api.send_json(&admin, Method::PUT, &format!("/api/admin/groups/{group}"), json!({})).await?;
     }
     for id in (0..APPS).map(|number| format!("app{number}")) {
         let origins = [format!("https://{id}.example.org")];
         let app =
             json!({ "client_id": id, "client_name": id, "protect": true, "origins": origins, "for": ["staff"] });
-        api.order(&admin, Method::POST, "/api/admin/clients", app).await?;
+        api.send_json(&admin, Method::POST, "/api/admin/clients", app).await?;
     }
     let password = "tundra violin oboe 47";
     let mut user = json!({ "username": "eva", "name": "Eva Example", "password": password, "groups": GROUPS });
     (user["email"], user["email_verified"]) = (json!("eva@example.org"), json!(true));
-    api.order(&admin, Method::POST, "/api/admin/users", user).await?;
+    api.send_json(&admin, Method::POST, "/api/admin/users", user).await?;
     let session = api.login("eva", password).await?;
 
     let send = async |path: String, cookie: Option<String>| {

@@ -1,6 +1,5 @@
-//! Measures what open grants cost: the memory of both nodes, the gossip between them, and the time of a refresh. The
-//! app is a public client, so each of its refresh tokens works once, and all nodes remember how far the rotation of
-//! each grant has come.
+//! Measures the cost of active grants: the memory of both nodes, the gossip between them, and refresh latency. The
+//! app is a public client, so its refresh tokens are single-use and every node stores each grant's rotation state.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,24 +7,23 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use super::figure::Figure;
-use super::{Pace, allowed, spread, together};
+use super::{BenchConfig, consenting_request, replication, run_concurrently};
+use crate::modes::live::api::{Api, Client, GossipStats, Session};
+use crate::modes::live::{Cluster, Layout, proc};
+use crate::modes::{CallResult, redemption_form, refresh_form};
 use crate::numbers::quantile;
-use crate::plan::verb::{Auth, CreateClient};
-use crate::report::remark;
-use crate::worlds::live::api::{Api, Client, GossipStats, Session};
-use crate::worlds::live::{Cluster, Layout, proc};
-use crate::worlds::{Heard, redemption, refreshing};
+use crate::plan::action::{Auth, CreateClient};
+use crate::report::print_note;
 
-/// The number of people who sign in at the app. There are so many because codes and refresh tokens of one person may be
+/// The number of users who sign in to the app. Many are needed because each user's codes and refresh tokens may be
 /// used only 16,384 times a day.
-const PEOPLE: usize = 128;
-/// The number of people who refresh at the same time while refreshes are timed. There are so few that none waits for
-/// another.
-const FEW: usize = 2;
+const USER_COUNT: usize = 128;
+/// The number of concurrent users while refreshes are timed. It is small so that requests do not queue.
+const TIMED_USERS: usize = 2;
 /// The second node must hold all grants within this time.
-const SETTLES_WITHIN: Duration = Duration::from_secs(120);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Somebody who is signed in, and the last refresh token that the app has for them.
+/// A signed-in user, and the app's latest refresh token for that user.
 struct GrantHolder {
     api: Api,
     client: Arc<Client>,
@@ -34,29 +32,29 @@ struct GrantHolder {
 }
 
 /// Measures two nodes at each of these numbers of open grants.
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let layout = Layout { tls: false, ..Layout::of(2) };
     let mut cluster = Cluster::lay_out(&layout).await?;
     cluster.start().await?;
     let admins = cluster.join().await?;
-    let mut people = sign_in(&cluster, &admins[0]).await?;
-    spread::settled(&cluster, &admins, SETTLES_WITHIN).await?;
+    let mut users = sign_in(&cluster, &admins[0]).await?;
+    replication::await_convergence(&cluster, &admins, REPLICATION_TIMEOUT).await?;
     let (mut figures, mut open) = (Vec::new(), 0);
-    for wanted in pace.grants {
-        remark(&format!("measuring {wanted} active grants …"));
+    for wanted in config.grants {
+        print_note(&format!("measuring {wanted} active grants …"));
         let before = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let (begin, added) = (Instant::now(), wanted - open);
-        people = together(PEOPLE, people, |person| person.open_grants(added / PEOPLE)).await?;
+        users = run_concurrently(USER_COUNT, users, |user| user.open_grants(added / USER_COUNT)).await?;
         let opened_per_s = added as f64 / begin.elapsed().as_secs_f64();
         open = *wanted;
-        agreed(&cluster, &admins).await?;
+        wait_for_grants(&cluster, &admins).await?;
         let after = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let bytes = (after.bytes_out - before.bytes_out) as f64 / added as f64;
-        let until = Instant::now() + pace.slice;
-        let few = people.split_off(PEOPLE - FEW);
-        let (few, latencies_us): (Vec<_>, Vec<_>) =
-            together(FEW, few, |person| person.refresh_until(until)).await?.into_iter().unzip();
-        people.extend(few);
+        let until = Instant::now() + config.slice;
+        let timed = users.split_off(USER_COUNT - TIMED_USERS);
+        let (timed, latencies_us): (Vec<_>, Vec<_>) =
+            run_concurrently(TIMED_USERS, timed, |user| user.refresh_until(until)).await?.into_iter().unzip();
+        users.extend(timed);
         let mut latencies_us = latencies_us.concat();
         latencies_us.sort_unstable();
         let name = |figure: &str| format!("grants.{wanted}.{figure}");
@@ -76,25 +74,25 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Adds the people, and signs them in at the first node.
+/// Adds the users, and signs them in at the first node.
 async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantHolder>> {
     let api = &cluster.nodes()[0].api;
     let app = CreateClient { client: "bench".into(), auth: Auth::None, ..CreateClient::default() };
     let client = Arc::new(api.create(admin, &app).await?);
-    let mut people = Vec::with_capacity(PEOPLE);
-    for number in 0..PEOPLE {
+    let mut users = Vec::with_capacity(USER_COUNT);
+    for number in 0..USER_COUNT {
         let (name, password) = (format!("person-{number}"), format!("password for user {number}"));
         api.add_user(admin, &name, Some(&password), false).await?;
         let session = api.login(&name, &password).await?;
-        people.push(GrantHolder { api: api.clone(), client: client.clone(), session, refresh: String::new() });
+        users.push(GrantHolder { api: api.clone(), client: client.clone(), session, refresh: String::new() });
     }
-    Ok(people)
+    Ok(users)
 }
 
 /// Waits until both nodes report the same number of entries in which they store grants.
-async fn agreed(cluster: &Cluster, admins: &[Session]) -> Result<()> {
+async fn wait_for_grants(cluster: &Cluster, admins: &[Session]) -> Result<()> {
     let begin = Instant::now();
-    while begin.elapsed() < SETTLES_WITHIN {
+    while begin.elapsed() < REPLICATION_TIMEOUT {
         let mut known = Vec::new();
         for (node, admin) in cluster.nodes().iter().zip(admins) {
             known.push(
@@ -115,9 +113,9 @@ impl GrantHolder {
     /// Opens this many grants, each as if the app were on another device, and refreshes the tokens of each grant once.
     async fn open_grants(mut self, count: usize) -> Result<GrantHolder> {
         for _ in 0..count {
-            let code = self.api.authorize(&self.client, &self.session, &allowed()).await?;
-            self.refresh = self.asks(redemption(&code)).await?;
-            self.refresh = self.asks(refreshing(&self.refresh)).await?;
+            let code = self.api.authorize(&self.client, &self.session, &consenting_request()).await?;
+            self.refresh = self.request_tokens(redemption_form(&code)).await?;
+            self.refresh = self.request_tokens(refresh_form(&self.refresh)).await?;
         }
         Ok(self)
     }
@@ -126,16 +124,16 @@ impl GrantHolder {
         let mut latencies_us = Vec::new();
         while Instant::now() < until {
             let begin = Instant::now();
-            self.refresh = self.asks(refreshing(&self.refresh)).await?;
+            self.refresh = self.request_tokens(refresh_form(&self.refresh)).await?;
             latencies_us.push(u32::try_from(begin.elapsed().as_micros())?);
         }
         Ok((self, latencies_us))
     }
 
     /// Sends this token request, and returns the new refresh token.
-    async fn asks(&self, form: Vec<(&str, &str)>) -> Result<String> {
+    async fn request_tokens(&self, form: Vec<(&str, &str)>) -> Result<String> {
         match self.api.tokens(&self.client, form).await? {
-            Heard::Tokens { refresh: Some(refresh), .. } => Ok(refresh),
+            CallResult::Tokens { refresh: Some(refresh), .. } => Ok(refresh),
             other => bail!("expected a new refresh token for a public client, but received {other:?}"),
         }
     }

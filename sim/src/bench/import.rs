@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::Pace;
-use super::figure::{Figure, Wanted};
+use super::BenchConfig;
+use super::figure::{Figure, Goal};
 use super::users::HASH;
-use crate::report::remark;
-use crate::worlds::live::{Cluster, Layout, proc};
+use crate::modes::live::{Cluster, Layout, proc};
+use crate::report::print_note;
 
 /// The time that the larger import may take.
 const GOAL_S: f64 = 60.0;
@@ -20,8 +20,8 @@ const SAMPLE_EVERY: Duration = Duration::from_millis(10);
 const FIGURES: [(&str, &str); 3] = [("time", "s"), ("node_peak", "MiB"), ("command_peak", "MiB")];
 
 /// Measures both imports, and compares the larger with the smaller.
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
-    let [few, many] = pace.imports;
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
+    let [few, many] = config.imports;
     let (small, large) = (import(few).await?, import(many).await?);
     let mut figures = Vec::new();
     for ((name, unit), (small, large)) in FIGURES.into_iter().zip(small.into_iter().zip(large)) {
@@ -29,8 +29,8 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
         let growth = Figure::new(format!("import.growth.{name}"), large / small, "×");
         figures.extend([
             Figure::new(format!("import.{few}.{name}"), small, unit),
-            if name == "time" { of_many.wanted(Wanted::AtMost(GOAL_S)) } else { of_many },
-            growth.wanted(Wanted::AtMost(TOLERANCE * many as f64 / few as f64)),
+            if name == "time" { of_many.with_goal(Goal::AtMost(GOAL_S)) } else { of_many },
+            growth.with_goal(Goal::AtMost(TOLERANCE * many as f64 / few as f64)),
         ]);
     }
     Ok(figures)
@@ -38,7 +38,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
 
 /// Imports users with a hash and two groups each into a new node, and returns the values of [`FIGURES`].
 async fn import(users: u64) -> Result<[f64; 3]> {
-    remark(&format!("importing {users} users …"));
+    print_note(&format!("importing {users} users …"));
     let mut cluster = Cluster::lay_out(&Layout { tls: false, ..Layout::of(1) }).await?;
     cluster.start().await?;
     let row = |n| format!("user{n},User {n},user{n}@example.org,\"{HASH}\",\"staff,team{}\"\n", n % 100);

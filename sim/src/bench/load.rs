@@ -12,7 +12,7 @@ pub const CONNECTIONS: usize = 32;
 /// The size of the largest answer that can be read.
 const MAX_REPLY_BYTES: usize = 16 << 10;
 /// A slice that takes this much longer than planned has failed.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(10);
 
 /// The measurements of one slice of load.
 #[derive(Default)]
@@ -32,17 +32,17 @@ pub fn request(port: u16, path: &str, authorization: &str, form: &str) -> Vec<u8
 }
 
 /// Sends load to the server for this long, from a thread of its own.
-pub async fn slice(port: u16, request: Vec<u8>, lasts: Duration) -> Result<Slice> {
+pub async fn slice(port: u16, request: Vec<u8>, duration: Duration) -> Result<Slice> {
     tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime
-            .block_on(tokio::time::timeout(lasts + PATIENCE, drive(port, request, lasts)))
+            .block_on(tokio::time::timeout(duration + TIMEOUT_MARGIN, drive(port, request, duration)))
             .context("the load test timed out")?
     })
     .await?
 }
 
-async fn drive(port: u16, request: Vec<u8>, lasts: Duration) -> Result<Slice> {
+async fn drive(port: u16, request: Vec<u8>, duration: Duration) -> Result<Slice> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let request: std::rc::Rc<[u8]> = request.into();
     let mut streams = Vec::with_capacity(CONNECTIONS);
@@ -53,8 +53,10 @@ async fn drive(port: u16, request: Vec<u8>, lasts: Duration) -> Result<Slice> {
     }
     let local = tokio::task::LocalSet::new();
     let begin = Instant::now();
-    let tasks: Vec<_> =
-        streams.into_iter().map(|stream| local.spawn_local(repeat(stream, request.clone(), begin + lasts))).collect();
+    let tasks: Vec<_> = streams
+        .into_iter()
+        .map(|stream| local.spawn_local(repeat(stream, request.clone(), begin + duration)))
+        .collect();
     let mut slice = Slice::default();
     local
         .run_until(async {
@@ -77,22 +79,22 @@ async fn repeat(mut stream: TcpStream, request: std::rc::Rc<[u8]>, until: Instan
             return Ok(latencies_us);
         }
         stream.write_all(&request).await?;
-        answer(&mut stream, &mut buffer).await?;
+        read_response(&mut stream, &mut buffer).await?;
         latencies_us.push(u32::try_from(begin.elapsed().as_micros()).unwrap_or(u32::MAX));
     }
 }
 
 /// Reads one answer. Any status but 200 is an error, and ends the slice.
-async fn answer(stream: &mut TcpStream, buffer: &mut [u8]) -> Result<()> {
+async fn read_response(stream: &mut TcpStream, buffer: &mut [u8]) -> Result<()> {
     let mut filled = 0;
-    let mut whole = None;
-    while whole.is_none_or(|whole| filled < whole) {
+    let mut total = None;
+    while total.is_none_or(|total| filled < total) {
         let read = stream.read(&mut buffer[filled..]).await?;
         if read == 0 {
             bail!("the server closed the connection, or its response exceeds {MAX_REPLY_BYTES} bytes");
         }
         filled += read;
-        whole = whole.or_else(|| length(&buffer[..filled]));
+        total = total.or_else(|| response_length(&buffer[..filled]));
     }
     if !buffer.starts_with(b"HTTP/1.1 200") {
         bail!("expected status 200, but received: {}", String::from_utf8_lossy(&buffer[..filled]));
@@ -101,7 +103,7 @@ async fn answer(stream: &mut TcpStream, buffer: &mut [u8]) -> Result<()> {
 }
 
 /// The length of head and body together. `None` until the head is complete.
-fn length(bytes: &[u8]) -> Option<usize> {
+fn response_length(bytes: &[u8]) -> Option<usize> {
     let head = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let name = b"content-length: ";
     let at = bytes[..head].windows(name.len()).position(|window| window.eq_ignore_ascii_case(name))? + name.len();

@@ -1,4 +1,4 @@
-//! The commit and the machine that were measured. Without them a figure means nothing.
+//! Describes the commit and the machine on which the benchmarks ran.
 
 use std::process::Command;
 
@@ -6,13 +6,13 @@ use anyhow::Result;
 
 /// One line for the head of the table.
 pub fn headline() -> Result<String> {
-    let commit = said("git", &["describe", "--always", "--dirty"]).unwrap_or_else(|| "unknown".into());
-    let compiler = said("rustc", &["--version"]).unwrap_or_else(|| "rustc unknown".into());
+    let commit = command_output("git", &["describe", "--always", "--dirty"]).unwrap_or_else(|| "unknown".into());
+    let compiler = command_output("rustc", &["--version"]).unwrap_or_else(|| "rustc unknown".into());
     let cores = std::thread::available_parallelism()?;
     Ok(format!("commit {commit} · {} · {cores} cores · {compiler}", processor()))
 }
 
-fn said(program: &str, arguments: &[&str]) -> Option<String> {
+fn command_output(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).output().ok().filter(|output| output.status.success())?;
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -12,11 +12,11 @@ mod grants;
 mod import;
 mod load;
 mod machine;
+mod modes;
 mod pages;
-mod spread;
+mod replication;
 mod tokens;
 mod users;
-mod worlds;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -24,15 +24,15 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
-use symbolon_engine::cli::Misasked;
+use symbolon_engine::cli::UsageError;
 use tokio::task::JoinSet;
 
-use crate::plan::verb::Authorize;
-use crate::report::{out, remark};
-use crate::worlds::live::Cluster;
-pub use bare::{Bare, bare};
+use crate::modes::live::Cluster;
+use crate::plan::action::Authorize;
+use crate::report::{out, print_note};
+pub use bare::{BaselineArgs, serve_baseline};
 use figure::Figure;
-use symbolon_engine::cli::Ended;
+use symbolon_engine::cli::CommandStatus;
 
 /// The options of the bench.
 #[derive(Args)]
@@ -42,7 +42,7 @@ pub struct Bench {
     quick: bool,
     /// Measures only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
-    only: Vec<Part>,
+    only: Vec<BenchSuite>,
     /// The number of users for the `pages` and `audit` benchmarks, which also create one app per 100 users.
     #[arg(long)]
     people: Option<u64>,
@@ -55,7 +55,7 @@ pub struct Bench {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Part {
+enum BenchSuite {
     /// Token issuance and introspection on one node, compared with bare handlers.
     Tokens,
     /// Authorization code flows and token refreshes for signed-in users, over TLS, compared with bare handlers.
@@ -84,8 +84,8 @@ enum Part {
     Criterion,
 }
 
-/// The length of the measurements.
-struct Pace {
+/// The durations and data sizes of the benchmarks.
+struct BenchConfig {
     slice: Duration,
     /// The number of load slices for each kind of request and each server.
     slices: usize,
@@ -99,15 +99,15 @@ struct Pace {
     imports: [u64; 2],
     /// Numbers of open grants, growing.
     grants: &'static [usize],
-    /// The number of people on the node whose pages are measured.
-    people: u64,
+    /// The number of users on the node whose pages are measured.
+    page_users: u64,
     /// How often a browser asks for each page.
     visits: usize,
     /// The number of entries that are added to the audit log.
     audit_entries: u64,
 }
 
-const FULL: Pace = Pace {
+const FULL: BenchConfig = BenchConfig {
     slice: Duration::from_secs(2),
     slices: 6,
     changes: 200,
@@ -115,11 +115,11 @@ const FULL: Pace = Pace {
     users: &[10_000, 100_000, 1_000_000],
     imports: [10_000, 100_000],
     grants: &[64_000, 640_000],
-    people: 100_000,
+    page_users: 100_000,
     visits: 300,
     audit_entries: 1_000_000,
 };
-const QUICK: Pace = Pace {
+const QUICK: BenchConfig = BenchConfig {
     slice: Duration::from_millis(500),
     slices: 2,
     changes: 20,
@@ -127,61 +127,65 @@ const QUICK: Pace = Pace {
     users: &[100, 1_000],
     imports: [100, 1_000],
     grants: &[128, 1_280],
-    people: 2_000,
+    page_users: 2_000,
     visits: 20,
     audit_entries: 10_000,
 };
 
-pub fn bench(arguments: &Bench) -> Result<Ended> {
+pub fn bench(arguments: &Bench) -> Result<CommandStatus> {
     if cfg!(debug_assertions) && !arguments.quick {
         let problem = "benchmarks require a release build; first run: cargo build --release --bins";
-        bail!(Misasked(problem.into()));
+        bail!(UsageError(problem.into()));
     }
-    let pace = if arguments.quick { QUICK } else { FULL };
-    let pace = Pace { people: arguments.people.unwrap_or(pace.people), ..pace };
-    let wanted = |part| arguments.only.is_empty() || arguments.only.contains(&part);
+    let config = if arguments.quick { QUICK } else { FULL };
+    let config = BenchConfig { page_users: arguments.people.unwrap_or(config.page_users), ..config };
+    let is_selected = |part| arguments.only.is_empty() || arguments.only.contains(&part);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let mut figures: Vec<Figure> = Vec::new();
-    if wanted(Part::Tokens) {
-        remark("comparing token issuance and introspection with bare handlers …");
-        figures.extend(runtime.block_on(tokens::measure(&pace))?);
+    if is_selected(BenchSuite::Tokens) {
+        print_note("comparing token issuance and introspection with bare handlers …");
+        figures.extend(runtime.block_on(tokens::measure(&config))?);
     }
-    if wanted(Part::Flow) {
-        remark("comparing authorization code flows with bare handlers …");
-        figures.extend(runtime.block_on(flow::measure(&pace))?);
+    if is_selected(BenchSuite::Flow) {
+        print_note("comparing authorization code flows with bare handlers …");
+        figures.extend(runtime.block_on(flow::measure(&config))?);
     }
-    if wanted(Part::ForwardAuth) {
-        remark("comparing forward auth checks with a bare handler …");
-        figures.extend(runtime.block_on(forward_auth::measure(&pace))?);
+    if is_selected(BenchSuite::ForwardAuth) {
+        print_note("comparing forward auth checks with a bare handler …");
+        figures.extend(runtime.block_on(forward_auth::measure(&config))?);
     }
-    if wanted(Part::Spread) || wanted(Part::Idle) {
-        let done = runtime.block_on(cluster(&pace, wanted(Part::Spread), wanted(Part::Idle)))?;
+    if is_selected(BenchSuite::Spread) || is_selected(BenchSuite::Idle) {
+        let done = runtime.block_on(measure_cluster(
+            &config,
+            is_selected(BenchSuite::Spread),
+            is_selected(BenchSuite::Idle),
+        ))?;
         figures.extend(done);
     }
-    if wanted(Part::Users) {
-        figures.extend(runtime.block_on(users::measure(&pace))?);
+    if is_selected(BenchSuite::Users) {
+        figures.extend(runtime.block_on(users::measure(&config))?);
     }
-    if wanted(Part::Import) {
-        figures.extend(runtime.block_on(import::measure(&pace))?);
+    if is_selected(BenchSuite::Import) {
+        figures.extend(runtime.block_on(import::measure(&config))?);
     }
-    if wanted(Part::Pages) {
-        figures.extend(runtime.block_on(pages::measure(&pace))?);
+    if is_selected(BenchSuite::Pages) {
+        figures.extend(runtime.block_on(pages::measure(&config))?);
     }
-    if wanted(Part::Audit) {
-        figures.extend(runtime.block_on(audit::measure(&pace))?);
+    if is_selected(BenchSuite::Audit) {
+        figures.extend(runtime.block_on(audit::measure(&config))?);
     }
-    if wanted(Part::Grants) {
-        figures.extend(runtime.block_on(grants::measure(&pace))?);
+    if is_selected(BenchSuite::Grants) {
+        figures.extend(runtime.block_on(grants::measure(&config))?);
     }
-    if wanted(Part::Worlds) {
-        remark("running seeds in core mode …");
-        figures.extend(worlds::quick_world(3 * pace.slice)?);
+    if is_selected(BenchSuite::Worlds) {
+        print_note("running seeds in core mode …");
+        figures.extend(modes::measure_core(3 * config.slice)?);
     }
-    if wanted(Part::Worlds) || wanted(Part::Whole) {
-        remark("running seeds in turmoil mode …");
-        figures.extend(worlds::whole_world(6 * pace.slice)?);
+    if is_selected(BenchSuite::Worlds) || is_selected(BenchSuite::Whole) {
+        print_note("running seeds in turmoil mode …");
+        figures.extend(modes::measure_turmoil(6 * config.slice)?);
     }
-    if wanted(Part::Criterion) {
+    if is_selected(BenchSuite::Criterion) {
         figures.extend(criterion::collect(&arguments.criterion)?);
     }
     if let Some(dir) = arguments.out.parent() {
@@ -191,51 +195,59 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
     writeln!(out(), "{}", machine::headline()?)?;
     figure::print(&figures)?;
     writeln!(out(), "\n{}", arguments.out.display())?;
-    Ok(Ended::Well)
+    Ok(CommandStatus::Well)
 }
 
-/// Runs a task for each item, at most `most` at a time, and collects the results as they arrive.
-async fn together<I, F, T>(most: usize, of: impl IntoIterator<Item = I>, act: impl Fn(I) -> F) -> Result<Vec<T>>
+/// Runs a task for each item, at most `limit` at a time, and collects the results in order of completion.
+async fn run_concurrently<I, F, T>(
+    limit: usize,
+    items: impl IntoIterator<Item = I>,
+    act: impl Fn(I) -> F,
+) -> Result<Vec<T>>
 where
     F: Future<Output = Result<T>> + Send + 'static,
     T: Send + 'static,
 {
-    let (mut acts, mut all) = (JoinSet::new(), Vec::new());
-    for one in of {
-        if acts.len() == most
-            && let Some(done) = acts.join_next().await
+    let (mut tasks, mut all) = (JoinSet::new(), Vec::new());
+    for one in items {
+        if tasks.len() == limit
+            && let Some(done) = tasks.join_next().await
         {
             all.push(done??);
         }
-        acts.spawn(act(one));
+        tasks.spawn(act(one));
     }
-    while let Some(done) = acts.join_next().await {
+    while let Some(done) = tasks.join_next().await {
         all.push(done??);
     }
     Ok(all)
 }
 
-/// An authorization request to which the person consents.
-fn allowed() -> Authorize {
+/// An authorization request to which the user consents.
+fn consenting_request() -> Authorize {
     let name = String::new;
     Authorize { code: name(), client: name(), session: name(), allows: true, offline: false }
 }
 
 /// Measures the spread of changes and the idle cluster, both on the same three nodes.
-async fn cluster(pace: &Pace, spread: bool, idle: bool) -> Result<Vec<Figure>> {
-    let mut cluster = Cluster::lay_out(&crate::worlds::live::Layout::of(3)).await?;
+async fn measure_cluster(config: &BenchConfig, spread: bool, idle: bool) -> Result<Vec<Figure>> {
+    let mut cluster = Cluster::lay_out(&crate::modes::live::Layout::of(3)).await?;
     cluster.start().await?;
     let admins = cluster.join().await?;
-    spread::settled(&cluster, &admins, spread::VISIBLE_WITHIN).await?;
+    replication::await_convergence(&cluster, &admins, replication::REPLICATION_TIMEOUT).await?;
     let mut figures = Vec::new();
     if idle {
-        remark(&format!("measuring an idle cluster for {} s …", pace.idle.as_secs()));
-        figures.extend(spread::idle(&cluster, &admins, pace.idle).await?);
+        print_note(&format!("measuring an idle cluster for {} s …", config.idle.as_secs()));
+        figures.extend(replication::measure_idle(&cluster, &admins, config.idle).await?);
     }
     if spread {
-        remark(&format!("measuring the replication of {} changes …", pace.changes));
-        figures.extend(spread::changes(&cluster, &admins, pace.changes).await?);
+        print_note(&format!("measuring the replication of {} changes …", config.changes));
+        figures.extend(replication::measure_changes(&cluster, &admins, config.changes).await?);
     }
     cluster.end().await?;
     Ok(figures)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{BaselineArgs as Bare, serve_baseline as bare};

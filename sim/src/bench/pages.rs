@@ -1,5 +1,5 @@
-//! Measures the pages of the console as a browser gets them: one after another, from a lone node with many people and apps, while somebody else
-//! adds people.
+//! Benchmarks the response times of console pages on a single node with many users and apps. Pages are requested
+//! sequentially while a background task adds users.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,58 +11,58 @@ use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use super::figure::{Figure, Wanted};
-use super::{Pace, allowed, together};
+use super::figure::{Figure, Goal};
+use super::{BenchConfig, consenting_request, run_concurrently};
+use crate::modes::live::api::{Api, Session};
+use crate::modes::live::cluster::{PASSWORD, USER};
+use crate::modes::live::http::HttpRequest;
+use crate::modes::live::{Cluster, Layout, proc};
 use crate::numbers::quantile;
-use crate::plan::verb::{Auth, CreateClient};
-use crate::report::remark;
-use crate::worlds::live::api::{Api, Session};
-use crate::worlds::live::cluster::{PASSWORD, USER};
-use crate::worlds::live::http::HttpRequest;
-use crate::worlds::live::{Cluster, Layout, proc};
+use crate::plan::action::{Auth, CreateClient};
+use crate::report::print_note;
 
 /// The target response time of each page, in milliseconds.
-const WANTED_MS: f64 = 50.0;
-/// The number of people or apps that are added at the same time.
-const AT_ONCE: usize = 64;
-pub(super) const PEOPLE_PER_APP: u64 = 100;
-/// The number of apps that have one person's consent, and the number of people who are denied access to one app.
-const MANY: usize = 100;
+const GOAL_MS: f64 = 50.0;
+/// The number of users or apps that are added concurrently.
+const CONCURRENCY: usize = 64;
+pub(super) const USERS_PER_APP: u64 = 100;
+/// The number of apps that have one user's consent, and the number of users who are denied access to one app.
+const LONG_LIST_LEN: usize = 100;
 /// The number of overviews that are open at the same time.
 const OVERVIEWS: u64 = 200;
 
-const FIRST: [&str; 10] = ["Ada", "Maria", "Jörg", "Christina", "Wei", "Olga", "Tom", "Zoë", "Samira", "Ken"];
-const LAST: [&str; 10] =
+const FIRST_NAMES: [&str; 10] = ["Ada", "Maria", "Jörg", "Christina", "Wei", "Olga", "Tom", "Zoë", "Samira", "Ken"];
+const LAST_NAMES: [&str; 10] =
     ["Smith", "Müller", "García", "Nguyen", "Rossi", "Okafor", "Ivanova", "Dubois", "Tanaka", "Novák"];
-/// The name of one person, to search for somebody whose name is rare.
-const RARE: &str = "Augusta Lovelace";
-/// The names of two groups: one contains everybody, the other one person in a hundred.
-const EVERYBODY: &str = "everybody";
+/// A name that only one user has, for benchmarking a selective search.
+const RARE_NAME: &str = "Augusta Lovelace";
+/// The names of two groups: one contains all users, and the other 1% of them.
+const ALL_USERS_GROUP: &str = "everybody";
 pub(super) const TEAM: &str = "team";
 
-/// Measures each page of a node with these people.
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+/// Measures each page on a node with the configured number of users.
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let layout = Layout { tls: false, ..Layout::of(1) };
     let mut cluster = Cluster::lay_out(&layout).await?;
     cluster.start().await?;
     let api = cluster.nodes().first().context("the cluster has no nodes")?.api.clone();
     let admin = api.login(USER, PASSWORD).await?;
-    let apps = pace.people.div_ceil(PEOPLE_PER_APP);
-    remark(&format!("creating {} users and {apps} apps …", pace.people));
-    let app = fill(&api, &admin, pace.people, apps).await?;
+    let apps = config.page_users.div_ceil(USERS_PER_APP);
+    print_note(&format!("creating {} users and {apps} apps …", config.page_users));
+    let app = populate(&api, &admin, config.page_users, apps).await?;
 
-    remark(&format!("requesting each page {} times …", pace.visits));
+    print_note(&format!("requesting each page {} times …", config.visits));
     let mut pages = pages(&api, &admin, &app).await?;
-    let newcomers = tokio::spawn(add_on(api.clone(), admin.clone(), pace.people));
-    for _ in 0..pace.visits {
+    let writer = tokio::spawn(keep_adding_users(api.clone(), admin.clone(), config.page_users));
+    for _ in 0..config.visits {
         for page in &mut pages {
             let begin = Instant::now();
             get(&api, &admin, &page.path).await?;
             page.times_us.push(u32::try_from(begin.elapsed().as_micros())?);
         }
-        ensure!(!newcomers.is_finished(), "the task that adds users has stopped: {:?}", newcomers.await);
+        ensure!(!writer.is_finished(), "the task that adds users has stopped: {:?}", writer.await);
     }
-    newcomers.abort();
+    writer.abort();
     let pid = cluster.nodes().first().context("the cluster has no nodes")?.pid().await?;
     let watched = watch_overviews(&api, &admin, pid).await?;
     cluster.end().await?;
@@ -91,7 +91,7 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
     let share = cpu()?.saturating_sub(before).as_secs_f64() / begin.elapsed().as_secs_f64();
     ensure!(readers.try_join_next().is_none(), "the event stream of an overview page was closed");
     ensure!(events.load(Ordering::Relaxed) > 2 * OVERVIEWS, "the overview pages show no changes");
-    Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").wanted(Wanted::AtMost(10.0)))
+    Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").with_goal(Goal::AtMost(10.0)))
 }
 
 struct Page {
@@ -105,16 +105,16 @@ impl Page {
         self.times_us.sort_unstable();
         let ms = |share| f64::from(quantile(&self.times_us, share).unwrap_or_default()) / 1000.0;
         let figure = |name: &str, value| Figure::new(format!("page.{}.{name}", self.name), value, "ms");
-        [figure("p50", ms(0.5)), figure("p99", ms(0.99)).wanted(Wanted::AtMost(WANTED_MS))]
+        [figure("p50", ms(0.5)), figure("p99", ms(0.99)).with_goal(Goal::AtMost(GOAL_MS))]
     }
 }
 
-/// All pages with lists, and the pages of one app, one person and one group.
+/// All list pages, and the pages of one app, one user and one group.
 async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
     let first = get(api, admin, "/ui/audit").await?;
     let older = first.split_once("before=").and_then(|(_, rest)| rest.split('"').next());
     let older = format!("/ui/audit?before={}", older.context("the audit log has only one page")?);
-    let (rare, person) = (RARE.replace(' ', "+"), login_name(7));
+    let (rare, person) = (RARE_NAME.replace(' ', "+"), login_name(7));
     let pages = [
         ("overview", "/ui/overview".to_owned()),
         ("apps", "/ui/apps".to_owned()),
@@ -135,7 +135,7 @@ async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
         ("person.why", format!("/ui/people/{person}/why?app={app}")),
         ("person.delete", format!("/ui/people/{USER}/delete")),
         ("groups", "/ui/groups".to_owned()),
-        ("group.large", format!("/ui/groups/{EVERYBODY}")),
+        ("group.large", format!("/ui/groups/{ALL_USERS_GROUP}")),
         ("group.small", format!("/ui/groups/{TEAM}")),
         ("nodes", "/ui/nodes".to_owned()),
         ("audit", "/ui/audit".to_owned()),
@@ -167,37 +167,37 @@ async fn post(api: &Api, session: &Session, body: &Value) -> Result<()> {
     Ok(())
 }
 
-/// Adds all people and apps. Returns the id of one app, from which many people are kept out.
-pub(super) async fn fill(api: &Api, admin: &Session, people: u64, apps: u64) -> Result<String> {
-    for group in [EVERYBODY, TEAM] {
+/// Adds all users and apps. Returns the ID of an app to which many users are denied access.
+pub(super) async fn populate(api: &Api, admin: &Session, users: u64, apps: u64) -> Result<String> {
+    for group in [ALL_USERS_GROUP, TEAM] {
         api.put(admin, "groups", group, &json!({ "description": "Benchmark group" })).await?;
     }
-    together(AT_ONCE, 0..people, |number| {
+    run_concurrently(CONCURRENCY, 0..users, |number| {
         let (api, admin) = (api.clone(), admin.clone());
-        async move { post(&api, &admin, &person(number)).await }
+        async move { post(&api, &admin, &user_json(number)).await }
     })
     .await?;
-    let clients = together(AT_ONCE, 0..apps, |number| {
+    let clients = run_concurrently(CONCURRENCY, 0..apps, |number| {
         let (api, admin, client) = (api.clone(), admin.clone(), format!("App {number}"));
         let new = CreateClient { client, auth: Auth::None, asks: true, ..CreateClient::default() };
         async move { api.create(&admin, &new).await }
     })
     .await?;
-    for client in clients.iter().take(MANY) {
-        api.authorize(client, admin, &allowed()).await?;
+    for client in clients.iter().take(LONG_LIST_LEN) {
+        api.authorize(client, admin, &consenting_request()).await?;
     }
     let app = clients.first().context("no app was created")?.id.clone();
-    for number in 0..people.min(MANY as u64) {
+    for number in 0..users.min(LONG_LIST_LEN as u64) {
         api.set_denial(admin, &app, &login_name(number), true).await?;
-        api.set_disabled(admin, &login_name(number + people / 2), true).await?;
+        api.set_disabled(admin, &login_name(number + users / 2), true).await?;
     }
     Ok(app)
 }
 
-/// Adds one person after another. Some of them are looked for at once, and have to be found.
-async fn add_on(api: Api, admin: Session, from: u64) -> Result<()> {
+/// Adds users until the task is aborted, and verifies that a search finds every 50th one immediately.
+async fn keep_adding_users(api: Api, admin: Session, from: u64) -> Result<()> {
     for number in from.. {
-        post(&api, &admin, &person(number)).await?;
+        post(&api, &admin, &user_json(number)).await?;
         if number % 50 == 0 {
             let name = login_name(number);
             let found = get(&api, &admin, &format!("/ui/people?q={}", name.replace('@', "%40"))).await?;
@@ -214,12 +214,12 @@ pub(super) fn login_name(number: u64) -> String {
 }
 
 fn names(number: u64) -> (&'static str, &'static str) {
-    (FIRST[(number % 10) as usize], LAST[(number / 10 % 10) as usize])
+    (FIRST_NAMES[(number % 10) as usize], LAST_NAMES[(number / 10 % 10) as usize])
 }
 
-fn person(number: u64) -> Value {
+fn user_json(number: u64) -> Value {
     let ((first, last), login_name) = (names(number), login_name(number));
-    let name = if number == 1234 { RARE.to_owned() } else { format!("{first} {last}") };
-    let groups = if number.is_multiple_of(100) { vec![EVERYBODY, TEAM] } else { vec![EVERYBODY] };
+    let name = if number == 1234 { RARE_NAME.to_owned() } else { format!("{first} {last}") };
+    let groups = if number.is_multiple_of(100) { vec![ALL_USERS_GROUP, TEAM] } else { vec![ALL_USERS_GROUP] };
     json!({ "username": login_name, "name": name, "email": format!("{login_name}@example.org"), "groups": groups })
 }

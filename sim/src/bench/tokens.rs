@@ -6,25 +6,25 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
-use super::figure::{Figure, Wanted};
-use super::{Pace, load};
+use super::figure::{Figure, Goal};
+use super::{BenchConfig, load};
+use crate::modes::live::api::{Api, Client, basic};
+use crate::modes::live::cluster::{PASSWORD, USER};
+use crate::modes::live::dial::{Trust, loopback};
+use crate::modes::live::process::Process;
+use crate::modes::live::{Cluster, Layout, Ports, proc};
 use crate::numbers::quantile;
-use crate::plan::verb::Auth;
-use crate::worlds::live::api::{Api, Client, basic};
-use crate::worlds::live::cluster::{PASSWORD, USER};
-use crate::worlds::live::dial::{Trust, loopback};
-use crate::worlds::live::process::Process;
-use crate::worlds::live::{Cluster, Layout, Ports, proc};
+use crate::plan::action::Auth;
 
 /// The bare handlers must answer within this time.
-const UP_WITHIN: Duration = Duration::from_secs(5);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The database is locked for this long, which is less than the node waits for a lock.
 const BLOCKED_FOR: Duration = Duration::from_secs(2);
 
 /// A server under load, and the requests that it gets.
 #[derive(Clone)]
-pub(super) struct Side {
+pub(super) struct LoadTarget {
     port: u16,
     pid: u32,
     pub(super) token: Vec<u8>,
@@ -33,33 +33,33 @@ pub(super) struct Side {
 
 /// The measurements of several slices with the same request on the same server.
 #[derive(Default)]
-pub(super) struct Sum {
+pub(super) struct LoadTotals {
     pub(super) latencies_us: Vec<u32>,
     elapsed: Duration,
     cpu: Duration,
 }
 
 /// Measures the node and the bare handlers, and compares them.
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let workers = std::thread::available_parallelism()?.get();
     let layout = Layout { tls: false, workers: Some(workers), ..Layout::of(1) };
     let mut cluster = Cluster::lay_out(&layout).await?;
     cluster.start().await?;
-    let ours = node(&cluster).await?;
+    let ours = node_target(&cluster).await?;
     let log = cluster.dir().join("bare.log");
     let (process, bare) = start_bare(workers, &log).await?;
     let mut figures = Vec::new();
-    for (kind, cpu_goal) in [("token", Some(Wanted::AtMost(1.35))), ("introspect", None)] {
-        let (mut our_sum, mut bare_sum) = (Sum::default(), Sum::default());
-        for turn in 0..pace.slices * 2 {
-            let (side, sum) =
+    for (kind, cpu_goal) in [("token", Some(Goal::AtMost(1.35))), ("introspect", None)] {
+        let (mut our_sum, mut bare_sum) = (LoadTotals::default(), LoadTotals::default());
+        for turn in 0..config.slices * 2 {
+            let (target, sum) =
                 if turn % 4 == 0 || turn % 4 == 3 { (&bare, &mut bare_sum) } else { (&ours, &mut our_sum) };
-            let request = if kind == "token" { &side.token } else { &side.introspect };
-            sum.slice(side, request, pace.slice).await?;
+            let request = if kind == "token" { &target.token } else { &target.introspect };
+            sum.slice(target, request, config.slice).await?;
         }
         figures.extend(compare(kind, our_sum, bare_sum, cpu_goal));
     }
-    figures.push(blocked(&cluster, &ours, pace).await?);
+    figures.push(measure_blocked_disk(&cluster, &ours, config).await?);
     let resident = proc::resident(ours.pid).context("cannot read the node's memory usage")?;
     figures.push(Figure::new("node.resident_after_load", resident as f64 / (1 << 20) as f64, "MiB"));
     process.stop().await?;
@@ -69,17 +69,17 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
 
 /// Measures how many tokens are issued while the node cannot write: the bench holds the lock of its database, and a
 /// change waits for it.
-async fn blocked(cluster: &Cluster, side: &Side, pace: &Pace) -> Result<Figure> {
+async fn measure_blocked_disk(cluster: &Cluster, target: &LoadTarget, config: &BenchConfig) -> Result<Figure> {
     let api = &cluster.nodes().first().context("the cluster has no nodes")?.api;
     let admin = api.login(USER, PASSWORD).await?;
-    let (mut free, mut held) = (Sum::default(), Sum::default());
+    let (mut free, mut held) = (LoadTotals::default(), LoadTotals::default());
     let holder = rusqlite::Connection::open(cluster.nodes()[0].database())?;
     for turn in 0..2 {
-        free.slice(side, &side.token, pace.slice.min(BLOCKED_FOR)).await?;
+        free.slice(target, &target.token, config.slice.min(BLOCKED_FOR)).await?;
         holder.execute_batch("BEGIN IMMEDIATE")?;
         let (name, description) = (format!("late.{turn}"), json!({ "description": "waits for the disk" }));
         let mut change = Box::pin(api.put(&admin, "scopes", &name, &description));
-        let slice = held.slice(side, &side.token, pace.slice.min(BLOCKED_FOR));
+        let slice = held.slice(target, &target.token, config.slice.min(BLOCKED_FOR));
         tokio::select! {
             biased;
             done = &mut change => bail!("the disk was not blocked: {done:?}"),
@@ -89,23 +89,23 @@ async fn blocked(cluster: &Cluster, side: &Side, pace: &Pace) -> Result<Figure> 
         change.await?;
     }
     let rate = Figure::new("token.rate_while_disk_blocked", held.per_s(), "1/s");
-    Ok(rate.under("token.rate_while_disk_free", free.per_s()).wanted(Wanted::AtLeast(0.8)))
+    Ok(rate.with_baseline("token.rate_while_disk_free", free.per_s()).with_goal(Goal::AtLeast(0.8)))
 }
 
 /// The first node, with a client of its own.
-pub(super) async fn node(cluster: &Cluster) -> Result<Side> {
+pub(super) async fn node_target(cluster: &Cluster) -> Result<LoadTarget> {
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let admin = node.api.login(USER, PASSWORD).await?;
     node.api.put(&admin, "scopes", "orders.read", &json!({ "description": "Read orders" })).await?;
     let client = node.api.create_client(&admin, "bench", Auth::ClientSecretBasic, "orders.read").await?;
     let pid = node.pid().await?;
-    side(node.port, pid, &node.api, &client).await
+    load_target(node.port, pid, &node.api, &client).await
 }
 
-async fn start_bare(workers: usize, log: &std::path::Path) -> Result<(Process, Side)> {
+async fn start_bare(workers: usize, log: &std::path::Path) -> Result<(Process, LoadTarget)> {
     let (process, port) = launch_bare(&[], Some(workers), log).await?;
-    let side = side(port, process.pid(), &Api::new(loopback(port, Trust::plain())), &bare_client()).await?;
-    Ok((process, side))
+    let target = load_target(port, process.pid(), &Api::new(loopback(port, Trust::plain())), &bare_client()).await?;
+    Ok((process, target))
 }
 
 /// Starts the bare handlers with these options, and waits until they listen on the port that is returned.
@@ -121,8 +121,8 @@ pub(super) async fn launch_bare(
     let process = Process::start(&own, &arguments, workers, log)?;
     let begin = std::time::Instant::now();
     while tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_err() {
-        if begin.elapsed() > UP_WITHIN {
-            anyhow::bail!("the bare handlers did not start:\n{}", crate::worlds::live::process::tail(log));
+        if begin.elapsed() > STARTUP_TIMEOUT {
+            anyhow::bail!("the bare handlers did not start:\n{}", crate::modes::live::process::tail(log));
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -136,31 +136,31 @@ pub(super) fn bare_client() -> Client {
 }
 
 /// Prepares the requests. All introspection requests carry the same token.
-async fn side(port: u16, pid: u32, api: &Api, client: &Client) -> Result<Side> {
+async fn load_target(port: u16, pid: u32, api: &Api, client: &Client) -> Result<LoadTarget> {
     let authorization = basic(&client.id, client.secret.as_deref().unwrap_or_default());
     let token = api.token(client, None).await?;
     let introspect = load::request(port, "/introspect", &authorization, &format!("token={token}"));
     let token = load::request(port, "/token", &authorization, "grant_type=client_credentials&scope=orders.read");
-    Ok(Side { port, pid, token, introspect })
+    Ok(LoadTarget { port, pid, token, introspect })
 }
 
-impl Side {
+impl LoadTarget {
     /// A server for which the caller has its own requests.
-    pub(super) fn of(port: u16, pid: u32) -> Side {
-        Side { port, pid, token: Vec::new(), introspect: Vec::new() }
+    pub(super) fn new(port: u16, pid: u32) -> LoadTarget {
+        LoadTarget { port, pid, token: Vec::new(), introspect: Vec::new() }
     }
 
     /// This server after a restart, with its new process id.
-    pub(super) fn at(&self, pid: u32) -> Side {
-        Side { pid, ..self.clone() }
+    pub(super) fn with_pid(&self, pid: u32) -> LoadTarget {
+        LoadTarget { pid, ..self.clone() }
     }
 }
 
-impl Sum {
-    pub(super) async fn slice(&mut self, side: &Side, request: &[u8], lasts: Duration) -> Result<()> {
-        let cpu = || proc::cpu(side.pid).context("cannot read the server's CPU time");
+impl LoadTotals {
+    pub(super) async fn slice(&mut self, target: &LoadTarget, request: &[u8], duration: Duration) -> Result<()> {
+        let cpu = || proc::cpu(target.pid).context("cannot read the server's CPU time");
         let before = cpu()?;
-        let slice = load::slice(side.port, request.to_vec(), lasts).await?;
+        let slice = load::slice(target.port, request.to_vec(), duration).await?;
         self.cpu += cpu()?.saturating_sub(before);
         self.elapsed += slice.elapsed;
         self.latencies_us.extend(slice.latencies_us);
@@ -176,17 +176,17 @@ impl Sum {
     }
 }
 
-fn compare(kind: &str, mut ours: Sum, mut bare: Sum, cpu_goal: Option<Wanted>) -> Vec<Figure> {
+fn compare(kind: &str, mut ours: LoadTotals, mut bare: LoadTotals, cpu_goal: Option<Goal>) -> Vec<Figure> {
     ours.latencies_us.sort_unstable();
     bare.latencies_us.sort_unstable();
     let against = |name: &str, ours: f64, bare: f64, unit| {
-        Figure::new(format!("{kind}.{name}"), ours, unit).under(format!("bare.{kind}.{name}"), bare)
+        Figure::new(format!("{kind}.{name}"), ours, unit).with_baseline(format!("bare.{kind}.{name}"), bare)
     };
-    let at = |sum: &Sum, share| f64::from(quantile(&sum.latencies_us, share).unwrap_or_default());
+    let at = |sum: &LoadTotals, share| f64::from(quantile(&sum.latencies_us, share).unwrap_or_default());
     let mut cpu = against("cpu", ours.cpu_us(), bare.cpu_us(), "µs");
     cpu.wanted = cpu_goal;
     vec![
-        against("rate", ours.per_s(), bare.per_s(), "1/s").wanted(Wanted::AtLeast(0.8)),
+        against("rate", ours.per_s(), bare.per_s(), "1/s").with_goal(Goal::AtLeast(0.8)),
         cpu,
         against("p50", at(&ours, 0.5), at(&bare, 0.5), "µs"),
         against("p99", at(&ours, 0.99), at(&bare, 0.99), "µs"),

@@ -5,39 +5,39 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use super::figure::{Figure, Wanted};
-use super::tokens::{Sum, node};
-use super::{Pace, spread, together};
+use super::figure::{Figure, Goal};
+use super::tokens::{LoadTotals, node_target};
+use super::{BenchConfig, replication, run_concurrently};
+use crate::modes::live::{Cluster, Layout, proc};
 use crate::numbers::quantile;
-use crate::report::remark;
-use crate::worlds::live::{Cluster, Layout, proc};
+use crate::report::print_note;
 
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 /// Both nodes must hold all users within this time.
-const SETTLES_WITHIN: Duration = Duration::from_secs(600);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(600);
 /// A precomputed password hash, because nobody signs in and hashing takes time.
 pub(super) const HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
 
 /// Measures two nodes at each of these numbers of users.
-pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let layout = Layout { tls: false, ..Layout::of(2) };
     let mut cluster = Cluster::lay_out(&layout).await?;
     cluster.start().await?;
     let mut admins = cluster.join().await?;
-    let client = node(&cluster).await?;
+    let client = node_target(&cluster).await?;
     let (mut figures, mut known) = (Vec::new(), 0);
-    for wanted in pace.users {
-        remark(&format!("measuring {wanted} users …"));
+    for wanted in config.users {
+        print_note(&format!("measuring {wanted} users …"));
         let begin = Instant::now();
-        together(AT_ONCE, known..*wanted, |number| {
+        run_concurrently(CONCURRENCY, known..*wanted, |number| {
             let (api, admin) = (cluster.nodes()[0].api.clone(), admins[0].clone());
             async move { api.add_hashed_user(&admin, &format!("user{number}"), HASH).await }
         })
         .await?;
         let added_per_s = (wanted - known) as f64 / begin.elapsed().as_secs_f64();
         known = *wanted;
-        spread::settled(&cluster, &admins, SETTLES_WITHIN).await?;
+        replication::await_convergence(&cluster, &admins, REPLICATION_TIMEOUT).await?;
 
         let node = &cluster.nodes()[0];
         node.stop().await?;
@@ -46,17 +46,17 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
         let boot_s = begin.elapsed().as_secs_f64();
         let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
         admins = cluster.join().await?;
-        spread::settled(&cluster, &admins, SETTLES_WITHIN).await?;
+        replication::await_convergence(&cluster, &admins, REPLICATION_TIMEOUT).await?;
 
-        let mut tokens = Sum::default();
-        let side = client.at(node.pid().await?);
-        tokens.slice(&side, &side.token, pace.slice).await?;
+        let mut tokens = LoadTotals::default();
+        let target = client.with_pid(node.pid().await?);
+        tokens.slice(&target, &target.token, config.slice).await?;
         tokens.latencies_us.sort_unstable();
         let p99_us = quantile(&tokens.latencies_us, 0.99).unwrap_or_default();
-        let changes = spread::times(&cluster, &admins, pace.changes / 4).await?;
+        let changes = replication::measure_latencies(&cluster, &admins, config.changes / 4).await?;
         let name = |figure: &str| format!("users.{wanted}.{figure}");
-        let is_most = *wanted == 1_000_000;
-        let within = |figure: Figure, most| if is_most { figure.wanted(Wanted::AtMost(most)) } else { figure };
+        let has_goals = *wanted == 1_000_000;
+        let within = |figure: Figure, max| if has_goals { figure.with_goal(Goal::AtMost(max)) } else { figure };
         figures.extend([
             within(Figure::new(name("resident"), resident as f64 / f64::from(1 << 20), "MiB"), 1024.0),
             within(Figure::new(name("start"), boot_s, "s"), 5.0),

@@ -1,23 +1,23 @@
-//! Every call is answered exactly once while its node runs, and no call is left open at the end.
+//! Checks that every call gets exactly one response while its node runs, and that none is still pending at the end.
 
 use std::collections::BTreeMap;
 
 use symbolon_core::replica::CallId;
 
-use super::{Check, End, Kinds, Log, Moment, Observation, Result, bail, ensure};
+use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, bail, ensure};
 
 /// A call that is open for longer than this was forgotten: no caller of a plan can ask a node to wait so long.
-const PATIENCE_MS: u64 = 3_000;
+const RESPONSE_TIMEOUT_MS: u64 = 3_000;
 
 #[derive(Default)]
-pub(super) struct Answers {
+pub(super) struct ResponseCheck {
     /// The calls that wait for an answer, by node, each with the time at which it was made.
     open: BTreeMap<(usize, CallId), u64>,
 }
 
-impl Check for Answers {
-    fn watches(&self) -> Kinds {
-        Kinds::ENDED | Kinds::ASKED | Kinds::ANSWERED
+impl Check for ResponseCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::ENDED | KindSet::ASKED | KindSet::ANSWERED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -29,14 +29,15 @@ impl Check for Answers {
                 let is_open = self.open.remove(&(moment.node, *call)).is_some();
                 ensure!(is_open, "call {} received a response although it was not pending", call.0);
             }
+            // A process that has ended cannot respond to its pending calls.
             Observation::Ended => self.open.retain(|(node, _), _| *node != moment.node),
             _ => {}
         }
         Ok(())
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
-        for ((node, call), since) in self.open.iter().filter(|(_, since)| **since + PATIENCE_MS < end.at_ms) {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+        for ((node, call), since) in self.open.iter().filter(|(_, since)| **since + RESPONSE_TIMEOUT_MS < end.at_ms) {
             if let Some(here) = end.find(|one| one.node == *node) {
                 bail!("call {}, sent to {here} at {since} ms, never received a response", call.0);
             }

@@ -13,14 +13,14 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
-use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, bail, ensure};
-use crate::plan::{Codes, Plan, Step, Verb};
-use crate::worlds::{Call, Heard};
+use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, bail, ensure};
+use crate::modes::{Call, CallResult};
+use crate::plan::{CodePolicy, Plan, Step, StepAction};
 
 /// Availability is checked for codes up to this age, which is well within their documented lifetime.
 const FRESH_MS: u64 = 30_000;
 
-pub(super) struct Arbiters {
+pub(super) struct ArbiterCheck {
     /// Empty if the plan has no client without PKCE.
     nodes: Vec<Node>,
     /// When every node first had the keys of all others. Until then a node may be unable to open a code.
@@ -48,11 +48,12 @@ struct IssuedCode {
     redeemed_on: Option<usize>,
 }
 
-impl Arbiters {
-    pub(super) fn new(plan: &Plan) -> Arbiters {
-        let is_needed = plan.steps().any(|step| matches!(&step.verb, Verb::CreateClient(new) if new.without_pkce));
+impl ArbiterCheck {
+    pub(super) fn new(plan: &Plan) -> ArbiterCheck {
+        let is_needed =
+            plan.steps().any(|step| matches!(&step.verb, StepAction::CreateClient(new) if new.without_pkce));
         let nodes = vec![Node::default(); if is_needed { plan.nodes.len() } else { 0 }];
-        Arbiters { nodes, acquainted_ms: None, codes: BTreeMap::new() }
+        ArbiterCheck { nodes, acquainted_ms: None, codes: BTreeMap::new() }
     }
 
     /// Whether the node knew throughout a request that no majority would be available.
@@ -73,9 +74,9 @@ impl Arbiters {
     }
 }
 
-impl Check for Arbiters {
-    fn watches(&self) -> Kinds {
-        if self.nodes.is_empty() { Kinds::NONE } else { Kinds::ENDED | Kinds::PUBLISHED | Kinds::NOTED }
+impl Check for ArbiterCheck {
+    fn watches(&self) -> KindSet {
+        if self.nodes.is_empty() { KindSet::NONE } else { KindSet::ENDED | KindSet::PUBLISHED | KindSet::NOTED }
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -94,19 +95,19 @@ impl Check for Arbiters {
         Ok(())
     }
 
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let plan = moment.plan;
         match (&last.call, &last.heard) {
-            (Call::Authorize { client, how, .. }, Heard::Code(value)) if client.without_pkce => {
-                let is_enabled =
-                    plan.tokens.codes != Codes::Strict && (0..plan.nodes.len()).all(|node| plan.is_current(node));
+            (Call::Authorize { client, how, .. }, CallResult::Code(value)) if client.without_pkce => {
+                let is_enabled = plan.tokens.codes != CodePolicy::Strict
+                    && (0..plan.nodes.len()).all(|node| plan.is_current(node));
                 let is_local = is_enabled && self.lacks_majority(moment, last.asked_ms);
                 let (name, issuer, asked_ms) = (how.code.clone(), moment.node, last.asked_ms);
                 self.codes.insert(value.clone(), IssuedCode { name, issuer, asked_ms, is_local, redeemed_on: None });
             }
-            (Call::Redeem { code, .. }, Heard::Tokens { .. }) => {
+            (Call::Redeem { code, .. }, CallResult::Tokens { .. }) => {
                 let Some(code) = self.codes.get_mut(code) else { return Ok(()) };
-                let first = code.redeemed_on.replace(moment.node).filter(|_| code.is_local || log.is_whole());
+                let first = code.redeemed_on.replace(moment.node).filter(|_| code.is_local || log.no_disk_lost());
                 if let Some(first) = first.map(|first| &plan.nodes[first]) {
                     bail!(
                         "code {} has no PKCE and was redeemed on {first} and again on {}",
@@ -125,7 +126,8 @@ impl Check for Arbiters {
         let Some(code) = self.codes.get(code) else { return Ok(()) };
         let has_begun = |step: &&Step| step.at.is_none_or(|at| at.ms() <= moment.at_ms);
         let verbs = || moment.plan.steps().filter(has_begun).map(|step| &step.verb);
-        let presentations = verbs().filter(|verb| matches!(verb, Verb::Redeem(redeem) if redeem.code == code.name));
+        let presentations =
+            verbs().filter(|verb| matches!(verb, StepAction::Redeem(redeem) if redeem.code == code.name));
         let is_valid = presentations.count() == 1
             && verbs().all(preserves_codes)
             && moment.at_ms < code.asked_ms + FRESH_MS
@@ -143,8 +145,14 @@ impl Check for Arbiters {
 }
 
 /// Whether a step leaves all sessions, clients, keys, disks and clocks intact.
-fn preserves_codes(verb: &Verb) -> bool {
-    let is_request = matches!(verb, Verb::CreateClient(_) | Verb::Login(_) | Verb::Authorize(_) | Verb::Redeem(_));
-    let is_network = matches!(verb, Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_) | Verb::Heal(_));
-    is_request || is_network || matches!(verb, Verb::Kill(_) | Verb::Restart(_) | Verb::Wait(_) | Verb::Backup(_))
+fn preserves_codes(verb: &StepAction) -> bool {
+    let is_request = matches!(
+        verb,
+        StepAction::CreateClient(_) | StepAction::Login(_) | StepAction::Authorize(_) | StepAction::Redeem(_)
+    );
+    let is_network =
+        matches!(verb, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Heal(_));
+    is_request
+        || is_network
+        || matches!(verb, StepAction::Kill(_) | StepAction::Restart(_) | StepAction::Wait(_) | StepAction::Backup(_))
 }

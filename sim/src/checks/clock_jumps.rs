@@ -7,8 +7,8 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use super::{Check, Kinds, Moment, Observation, Result, ensure};
-use crate::plan::Verb;
+use super::{Check, KindSet, Moment, Observation, Result, ensure};
+use crate::plan::StepAction;
 
 #[derive(Default)]
 pub(super) struct ClockJumps {
@@ -21,8 +21,8 @@ fn reports(view: &View, reason: &str) -> bool {
 }
 
 impl Check for ClockJumps {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::NOTED | Kinds::PUBLISHED
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -44,7 +44,7 @@ impl Check for ClockJumps {
         let margin_ms = 2 * after.config.gossip.max_clock_drift.as_millis() as u64;
         let latest = previous_wall.0 + moment.at_ms.saturating_sub(previous_ms) + margin_ms;
         let is_plausible = (previous_wall.0.saturating_sub(margin_ms)..=latest).contains(&wall.0);
-        let may_be_accepted = || moment.plan.steps().any(|step| matches!(step.verb, Verb::AcceptClock(_)));
+        let may_be_accepted = || moment.plan.steps().any(|step| matches!(step.verb, StepAction::AcceptClock(_)));
         ensure!(
             is_plausible || may_be_accepted(),
             "the wall clock of {} stepped {}, but the node does not report it",

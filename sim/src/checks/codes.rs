@@ -1,22 +1,24 @@
-//! An app can no longer refresh the tokens that it got for a code once all nodes have learned of one of these events:
-//! the code was redeemed twice, the person signed out (unless the app has `offline_access`), or the person withdrew
-//! their consent. In strict mode, in which a majority of nodes has to record a redemption before it counts, no code is
-//! ever redeemed twice. A second redemption revokes the grant even if it is rejected.
+//! Checks the revocation of grants. An app can no longer refresh the tokens from a code once all nodes have learned
+//! that the code was redeemed twice, that the user signed out (unless the app has `offline_access`), or that the user
+//! revoked consent.
+//!
+//! In strict mode, where a quorum must record each redemption, no code is ever redeemed twice. A second redemption
+//! revokes the grant even if it is rejected.
 
 use std::collections::BTreeMap;
 
 use super::log::LoggedGrant;
-use super::{Check, End, Log, Logged, Moment, Result, bail};
-use crate::plan::Codes;
-use crate::worlds::{Call, Heard};
+use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
+use crate::modes::{Call, CallResult};
+use crate::plan::CodePolicy;
 
 #[derive(Default)]
-pub(super) struct Redemptions {
+pub(super) struct RedemptionCheck {
     /// For each code, the nodes that rejected it as already used, and when.
     reuses: BTreeMap<String, Vec<(usize, u64)>>,
 }
 
-impl Check for Redemptions {
+impl Check for RedemptionCheck {
     fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) -> Result<()> {
         // Only the description distinguishes a reused code from an expired or unknown one, which revokes nothing.
         if let Call::Redeem { code, .. } = call
@@ -28,11 +30,11 @@ impl Check for Redemptions {
         Ok(())
     }
 
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
-        let (Call::Redeem { code, .. }, Heard::Tokens { .. }) = (&last.call, &last.heard) else { return Ok(()) };
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
+        let (Call::Redeem { code, .. }, CallResult::Tokens { .. }) = (&last.call, &last.heard) else { return Ok(()) };
         let mut grants = log.grants().filter(|grant| grant.code == code);
         // A node that lost its disk may have been one of those that recorded the first redemption.
-        let is_strict = moment.plan.tokens.codes == Codes::Strict && log.is_whole();
+        let is_strict = moment.plan.tokens.codes == CodePolicy::Strict && log.no_disk_lost();
         match (grants.next(), grants.next()) {
             (Some(first), Some(_)) if is_strict => {
                 let first = &moment.plan.nodes[first.by];
@@ -42,20 +44,20 @@ impl Check for Redemptions {
         }
     }
 
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let mut redeemed: BTreeMap<&str, Vec<LoggedGrant<'_>>> = BTreeMap::new();
         log.grants().for_each(|grant| redeemed.entry(grant.code).or_default().push(grant));
         for (code, grants) in &redeemed {
             let mut reuses = self.reuses.get(*code).into_iter().flatten();
-            let is_stolen = grants.len() > 1 && grants.iter().all(|grant| log.is_known(end, grant.by))
-                || reuses.any(|(node, at_ms)| *at_ms < end.stood_ms && log.is_known(end, *node));
-            let why = if is_stolen { Some("a code was presented twice") } else { ending(end, log, code) };
+            let is_stolen = grants.len() > 1 && grants.iter().all(|grant| log.is_replicated(end, grant.by))
+                || reuses.any(|(node, at_ms)| *at_ms < end.stood_ms && log.is_replicated(end, *node));
+            let why = if is_stolen { Some("a code was presented twice") } else { revocation_reason(end, log, code) };
             for (grant, one) in grants.iter().flat_map(|grant| end.nodes.iter().map(move |one| (grant, one))) {
                 let (by, here) = (end.name(grant.by), end.name(one.node));
-                if is_stolen && grant.is_served(one) {
+                if is_stolen && grant.userinfo_succeeds(one) {
                     bail!("a code was presented twice, but {here} still accepts the token that {by} issued");
                 }
-                if let Some(why) = why.filter(|_| grant.is_refreshed(one)) {
+                if let Some(why) = why.filter(|_| grant.refresh_succeeds(one)) {
                     bail!("{why}, but {here} still accepts the refresh token that {by} issued");
                 }
             }
@@ -65,17 +67,18 @@ impl Check for Redemptions {
 }
 
 /// The reason why the tokens of a code may no longer be refreshed, if every node has learned of that reason.
-fn ending(end: &End<'_>, log: &Log, code: &str) -> Option<&'static str> {
+fn revocation_reason(end: &RunEnd<'_>, log: &CallLog, code: &str) -> Option<&'static str> {
     let code = log.code(code)?;
-    if !code.how.offline && log.logout(code.session).is_some_and(|logout| log.is_known(end, logout.node)) {
+    if !code.how.offline && log.logout(code.session).is_some_and(|logout| log.is_replicated(end, logout.node)) {
         return Some("the user signed out");
     }
     let user = log.user(code.session)?;
-    let takes_back = |logged: &Logged| match &logged.call {
+    let revokes_consent = |logged: &LoggedCall| match &logged.call {
         Call::TakeBack { client, session } => *client == code.client.id && log.user(session) == Some(user),
         _ => false,
     };
-    let is_over =
-        |logged: &Logged| takes_back(logged) && code.at_ms < logged.asked_ms && log.is_known(end, logged.node);
-    log.calls().any(is_over).then_some("the user revoked consent")
+    let is_revoked = |logged: &LoggedCall| {
+        revokes_consent(logged) && code.at_ms < logged.asked_ms && log.is_replicated(end, logged.node)
+    };
+    log.calls().any(is_revoked).then_some("the user revoked consent")
 }

@@ -2,38 +2,38 @@
 
 use symbolon_core::state::{EntryId, EntryKind, View};
 
-use super::{Check, End, Log, Result, bail};
+use super::{CallLog, Check, Result, RunEnd, bail};
 use crate::history::names;
 
 pub(super) struct Convergence;
 
 impl Check for Convergence {
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         if end.converged_ms.is_some() {
             return Ok(());
         }
-        let mut told = Vec::new();
+        let mut problems = Vec::new();
         let first = end.nodes.first();
-        for standing in end.nodes {
-            let name = end.name(standing.node);
-            let reasons: Vec<_> = standing.view.readiness.reasons.iter().map(|(name, _)| *name).collect();
+        for state in end.nodes {
+            let name = end.name(state.node);
+            let reasons: Vec<_> = state.view.readiness.reasons.iter().map(|(name, _)| *name).collect();
             if !reasons.is_empty() {
-                told.push(format!("{name} is not ready ({})", reasons.join(", ").replace('_', " ")));
+                problems.push(format!("{name} is not ready ({})", reasons.join(", ").replace('_', " ")));
             }
             if let Some(first) = first {
-                let differing = differing(standing.view, first.view);
+                let differing = describe_differences(state.view, first.view);
                 let of = end.name(first.node);
-                told.extend((!differing.is_empty()).then(|| format!("{name} and {of} differ in {differing}")));
+                problems.extend((!differing.is_empty()).then(|| format!("{name} and {of} differ in {differing}")));
             }
         }
-        told.extend(strangers(end));
-        if told.is_empty() {
-            told.push("a node is down, or its disk is always busy".into());
+        problems.extend(unreplicated_keys(end));
+        if problems.is_empty() {
+            problems.push("a node is down, or its disk is always busy".into());
         }
         bail!(
             "the nodes did not converge within {} ms after the faults ended: {}",
             end.plan.settle_ms(),
-            told.join("; ")
+            problems.join("; ")
         )
     }
 }
@@ -47,7 +47,7 @@ pub fn same_entries(one: &View, other: &View) -> bool {
 }
 
 /// The parts in which two views differ, each with one of the differing objects.
-pub fn differing(one: &View, other: &View) -> String {
+pub fn describe_differences(one: &View, other: &View) -> String {
     let mut parts = Vec::new();
     match (names::differing_cell(one, other), one.cells.vector() == other.cells.vector()) {
         (Some(cell), true) => parts.push(format!("{cell}, despite having the same changes")),
@@ -57,32 +57,32 @@ pub fn differing(one: &View, other: &View) -> String {
     }
     let (views, common) = ([one, other], EntryKind::known(&one.config) & EntryKind::known(&other.config));
     let entries = views.map(|view| view.entries.iter().filter(|(_, id, _)| id.kind.bit() & common != 0).collect());
-    parts.extend(unshared(entries).map(|(_, id, _)| format!("the expiring entry for {id:?}")));
+    parts.extend(first_difference(entries).map(|(_, id, _)| format!("the expiring entry for {id:?}")));
     let records = views.map(|view| view.nodes.values().map(|record| (record.node, record.version)).collect());
-    parts.extend(unshared(records).map(|(node, _)| format!("the record of {node}")));
+    parts.extend(first_difference(records).map(|(node, _)| format!("the record of {node}")));
     let keys = views.map(|view| view.wrapping.keys.iter().map(|key| key.id).collect());
-    parts.extend(unshared(keys).map(|id| format!("their wrapping keys ({id})")));
+    parts.extend(first_difference(keys).map(|id| format!("their wrapping keys ({id})")));
     parts.join(", ")
 }
 
 /// The first element that only one of two lists contains.
-fn unshared<T: Copy + PartialEq>([one, other]: [Vec<T>; 2]) -> Option<T> {
+fn first_difference<T: Copy + PartialEq>([one, other]: [Vec<T>; 2]) -> Option<T> {
     let same = one.iter().zip(&other).take_while(|(ours, theirs)| ours == theirs).count();
     one[same..].iter().chain(&other[same..]).find(|item| !one.contains(item) || !other.contains(item)).copied()
 }
 
 /// Signing keys that one node has and another does not.
-fn strangers(end: &End<'_>) -> Vec<String> {
-    let mut told = Vec::new();
+fn unreplicated_keys(end: &RunEnd<'_>) -> Vec<String> {
+    let mut problems = Vec::new();
     for one in end.nodes {
         for (kid, key) in &one.view.token_keys {
             let other = end.nodes.iter().find(|other| !other.view.token_keys.contains_key(kid));
             let stage = names::stage(key.published.stage);
-            told.extend(other.map(|other| {
+            problems.extend(other.map(|other| {
                 let (here, there) = (end.name(one.node), end.name(other.node));
                 format!("{here} has key {kid} ({stage}), but {there} does not")
             }));
         }
     }
-    told
+    problems
 }

@@ -1,23 +1,23 @@
-//! A deleted client stays deleted: once its deletion is acknowledged and the nodes agree, every node rejects the
-//! client, even if somebody edited it concurrently on another node.
+//! Checks that a deleted client stays deleted. Once the deletion is acknowledged and the nodes have converged, every
+//! node rejects the client, even if it was edited concurrently on another node.
 
 use std::collections::BTreeMap;
 
 use symbolon_core::state::status;
 
-use super::{Check, End, Log, Result, bail};
-use crate::worlds::Call;
+use super::{CallLog, Check, Result, RunEnd, bail};
+use crate::modes::Call;
 
-pub(super) struct Denials;
+pub(super) struct DeletedClientCheck;
 
-impl Check for Denials {
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+impl Check for DeletedClientCheck {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let deleted = log.calls().filter_map(|logged| match &logged.call {
             Call::DeleteClient(id) => Some((id, logged.node)),
             _ => None,
         });
         for (id, by) in deleted.collect::<BTreeMap<_, _>>() {
-            let is_known = log.is_known(end, by);
+            let is_known = log.is_replicated(end, by);
             if let Some(here) = end.find(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
                 bail!("{} deleted client {id}, but {here} does not deny it", end.name(by));
             }

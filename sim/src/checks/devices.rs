@@ -1,26 +1,26 @@
-//! A device (RFC 8628) gets tokens from any node once a person has allowed it. It gets none if the person refused, if
-//! its code was answered twice, or after the code has expired.
+//! Checks the device grant (RFC 8628). A device gets tokens from any node once a user has approved it. It gets none
+//! if the user denied it, if its code was answered twice, or after the code has expired.
 
 use std::collections::BTreeMap;
 
-use super::peace::is_left_alone;
-use super::{Check, End, Log, Logged, Moment, Result, bail};
-use crate::plan::{Plan, Verb};
-use crate::worlds::client::api::Client;
-use crate::worlds::{Call, DeviceCall, Heard, polling};
+use super::disruptions::is_undisturbed;
+use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
+use crate::modes::client::api::Client;
+use crate::modes::{Call, CallResult, DeviceCall, poll_form};
+use crate::plan::{Plan, StepAction};
 
-pub(super) struct Devices;
+pub(super) struct DeviceGrantCheck;
 
 struct DeviceGrant<'a> {
     client: &'a Client,
     code: &'a str,
-    ends_ms: u64,
-    /// For each answer of a person to the device's request: the node that received it, and whether it was an approval.
+    expires_ms: u64,
+    /// For each of the user's decisions: the node that received it, and whether it was an approval.
     answers: Vec<(usize, bool)>,
 }
 
-impl Check for Devices {
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
+impl Check for DeviceGrantCheck {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         match &last.call {
             Call::Device(DeviceCall::Poll { device, .. }) if !is_allowed(moment.plan, device, moment.at_ms) => {
                 bail!("device {device} received tokens without the user's approval")
@@ -29,23 +29,24 @@ impl Check for Devices {
         }
     }
 
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let drift_ms = end.plan.gossip.config().max_clock_drift.as_millis() as u64;
-        for (name, DeviceGrant { client, code, ends_ms, answers }) in devices(log) {
-            if end.converged_ms.is_none() || !answers.iter().all(|(by, _)| log.is_known(end, *by)) {
+        for (name, DeviceGrant { client, code, expires_ms, answers }) in devices(log) {
+            if end.converged_ms.is_none() || !answers.iter().all(|(by, _)| log.is_replicated(end, *by)) {
                 continue;
             }
-            let is_over = end.stood_ms > ends_ms + drift_ms;
+            // Within the allowed clock drift of the expiry time, a node may either accept or reject the code.
+            let is_expired = end.stood_ms > expires_ms + drift_ms;
             let is_denied = answers.len() > 1 || answers.iter().any(|(_, allows)| !allows);
             let is_served =
-                answers.len() == 1 && end.stood_ms + drift_ms < ends_ms && is_answered_once(end.plan, name);
+                answers.len() == 1 && end.stood_ms + drift_ms < expires_ms && is_answered_once(end.plan, name);
             for one in end.nodes {
-                let (here, gives) = (end.name(one.node), one.gives_tokens(client, polling(code)));
-                if gives && is_over {
+                let (here, issues) = (end.name(one.node), one.gives_tokens(client, poll_form(code)));
+                if issues && is_expired {
                     bail!("the device code for {name} has expired, but {here} issues tokens for it");
-                } else if gives && is_denied {
+                } else if issues && is_denied {
                     bail!("device {name} was denied, but {here} issues tokens to it");
-                } else if !gives && is_served && !is_denied {
+                } else if !issues && is_served && !is_denied {
                     bail!("device {name} was approved, but {here} issues no tokens to it");
                 }
             }
@@ -55,14 +56,16 @@ impl Check for Devices {
 }
 
 /// The devices that got a code, by their names in the plan.
-fn devices(log: &Log) -> BTreeMap<&str, DeviceGrant<'_>> {
+fn devices(log: &CallLog) -> BTreeMap<&str, DeviceGrant<'_>> {
     let mut devices: BTreeMap<&str, DeviceGrant<'_>> = BTreeMap::new();
     for logged in log.calls() {
         match (&logged.call, &logged.heard) {
-            (Call::Device(DeviceCall::Begin { device, client }), Heard::Device(shown)) => {
-                let ends_ms = logged.at_ms + shown.expires_in_s * 1000;
-                devices
-                    .insert(device, DeviceGrant { client, code: &shown.device_code, ends_ms, answers: Vec::new() });
+            (Call::Device(DeviceCall::Begin { device, client }), CallResult::Device(issued)) => {
+                let expires_ms = logged.at_ms + issued.expires_in_s * 1000;
+                devices.insert(
+                    device,
+                    DeviceGrant { client, code: &issued.device_code, expires_ms, answers: Vec::new() },
+                );
             }
             (Call::Device(DeviceCall::Answer { device, allows, .. }), _) => {
                 let device = devices.get_mut(device.as_str());
@@ -74,11 +77,12 @@ fn devices(log: &Log) -> BTreeMap<&str, DeviceGrant<'_>> {
     devices
 }
 
-/// Whether a step of the plan has allowed the device by now. The step counts even if the answer to the person got lost.
+/// Whether a step of the plan has approved the device by now. The step counts even if its response was lost.
 fn is_allowed(plan: &Plan, device: &str, now_ms: u64) -> bool {
     plan.steps().any(|step| {
         let is_past = step.at.is_none_or(|at| at.ms() <= now_ms);
-        is_past && matches!(&step.verb, Verb::AnswerDevice(answer) if answer.device == device && !answer.refuses)
+        is_past
+            && matches!(&step.verb, StepAction::AnswerDevice(answer) if answer.device == device && !answer.refuses)
     })
 }
 
@@ -88,12 +92,12 @@ fn is_answered_once(plan: &Plan, device: &str) -> bool {
     let (mut sessions, mut client, mut keeps_keys) = (Vec::new(), None, true);
     for step in plan.steps() {
         match &step.verb {
-            Verb::AnswerDevice(answer) if answer.device == device => sessions.push(&answer.session),
-            Verb::Device(begin) if begin.device == device => client = Some(&begin.client),
-            Verb::WithdrawKey(_) => keeps_keys = false,
+            StepAction::AnswerDevice(answer) if answer.device == device => sessions.push(&answer.session),
+            StepAction::Device(begin) if begin.device == device => client = Some(&begin.client),
+            StepAction::WithdrawKey(_) => keeps_keys = false,
             _ => {}
         }
     }
-    let is_left_alone = |client: &String, session: &String| is_left_alone(plan, client, session);
+    let is_left_alone = |client: &String, session: &String| is_undisturbed(plan, client, session);
     keeps_keys && matches!((&sessions[..], client), ([session], Some(client)) if is_left_alone(client, session))
 }

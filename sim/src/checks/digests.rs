@@ -1,25 +1,25 @@
-//! Two digests are equal if, and only if, the live states are equal.
+//! Checks that two digests are equal if and only if the live states are equal.
 
 use std::collections::BTreeMap;
 
 use symbolon_core::crdt::Digest;
 use symbolon_core::state::View;
 
-use super::{Check, End, Kinds, Log, Moment, Observation, Result, ensure};
+use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, ensure};
 
 /// One in this many views with changed cells is checked, because each check walks the whole state.
-const SAMPLE: u64 = 8;
+const SAMPLE_EVERY: u64 = 8;
 
 #[derive(Default)]
-pub(super) struct Digests {
+pub(super) struct DigestCheck {
     seen: u64,
     by_root: BTreeMap<Digest, [u8; 32]>,
     by_state: BTreeMap<[u8; 32], Digest>,
 }
 
-impl Digests {
+impl DigestCheck {
     fn compare(&mut self, view: &View) -> Result<()> {
-        let (root, state) = (view.cells.root(), live(view));
+        let (root, state) = (view.cells.root(), hash_live_state(view));
         let same = *self.by_root.entry(root).or_insert(state) == state;
         let alike = *self.by_state.entry(state).or_insert(root) == root;
         ensure!(same, "two different states have the same digest");
@@ -28,9 +28,9 @@ impl Digests {
     }
 }
 
-impl Check for Digests {
-    fn watches(&self) -> Kinds {
-        Kinds::PUBLISHED
+impl Check for DigestCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::PUBLISHED
     }
 
     fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -39,17 +39,17 @@ impl Check for Digests {
             return Ok(());
         }
         self.seen += 1;
-        if self.seen.is_multiple_of(SAMPLE) { self.compare(after) } else { Ok(()) }
+        if self.seen.is_multiple_of(SAMPLE_EVERY) { self.compare(after) } else { Ok(()) }
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
-        end.nodes.iter().try_for_each(|standing| self.compare(standing.view))
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+        end.nodes.iter().try_for_each(|state| self.compare(state.view))
     }
 }
 
 /// A hash of the live values of all cells, including concurrent ones. The bytes are collected and hashed in one call,
 /// which is faster than hashing each value.
-fn live(view: &View) -> [u8; 32] {
+fn hash_live_state(view: &View) -> [u8; 32] {
     let mut bytes = Vec::with_capacity(256 * view.cells.len());
     for (key, cell) in view.cells.iter() {
         for sibling in cell.siblings() {

@@ -6,21 +6,21 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use foldhash::fast::FixedState;
 use symbolon_core::crdt::{Cell, Dot, Hlc, Op, ReplicaId};
 
-use super::{Check, Kinds, Moment, Observation, Result, bail, ensure};
+use super::{Check, KindSet, Moment, Observation, Result, bail, ensure};
 use crate::history::names;
 use symbolon_core::state::{CellId, Value};
 
 #[derive(Default)]
-pub(super) struct Dots {
+pub(super) struct UniqueDotCheck {
     ops: HashMap<Dot, (CellId, Hlc), FixedState>,
-    lives: BTreeSet<ReplicaId>,
+    incarnations: BTreeSet<ReplicaId>,
     nodes: BTreeMap<usize, symbolon_core::crdt::NodeId>,
 }
 
-impl Dots {
+impl UniqueDotCheck {
     /// A new op has a later timestamp than all ops of the same cell that its author had seen. Ops with timestamps
     /// beyond the allowed clock drift do not count. Imports from the users file carry the lowest timestamp.
-    fn own_is_latest(&self, moment: Moment<'_>, cell: &Cell<Value>) -> Result<()> {
+    fn check_timestamp_order(&self, moment: Moment<'_>, cell: &Cell<Value>) -> Result<()> {
         let node = moment.node;
         let is_new =
             |op: &&Op<Value>| self.nodes.get(&node) == Some(&op.dot.replica.node) && !self.ops.contains_key(&op.dot);
@@ -40,9 +40,9 @@ fn is_import(op: &Op<Value>) -> bool {
     op.hlc == Hlc::LOWEST && op.value.is_some()
 }
 
-impl Check for Dots {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::WROTE
+impl Check for UniqueDotCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::WROTE
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -52,14 +52,14 @@ impl Check for Dots {
                 self.nodes.insert(moment.node, node);
                 let incarnation = ReplicaId { node, incarnation: view.identity.incarnation };
                 ensure!(
-                    self.lives.insert(incarnation),
+                    self.incarnations.insert(incarnation),
                     "{} started an incarnation with the ID of an earlier one",
                     moment.name()
                 );
             }
             Observation::Wrote(batch) => {
                 for (key, cell) in batch.cells() {
-                    self.own_is_latest(moment, cell)?;
+                    self.check_timestamp_order(moment, cell)?;
                     for op in cell.ops() {
                         let known = self.ops.entry(op.dot).or_insert_with(|| (key.clone(), op.hlc));
                         if (&known.0, known.1) != (key, op.hlc) {

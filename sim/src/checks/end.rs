@@ -1,37 +1,37 @@
-//! The end of a run as checks see it: what each node holds, and what it would answer.
+//! The final state of a run as checks see it: each node's view, and how the node would respond to requests.
 
 use std::sync::Arc;
 
-use symbolon_core::ask::{Context, Known, Outcome, Question, at_once};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::{OpenSession, ReadLink};
 use symbolon_core::oauth::{Authorization, Authorize, IssueToken};
+use symbolon_core::request::{Context, Outcome, Question, WorkResults, try_from_view};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
 
-use super::Minted;
+use super::MintedToken;
+use crate::modes::client::api::Client;
+use crate::modes::{PasswordLink, Session, authorization_query, client_request, code_in};
 use crate::plan::Plan;
-use crate::worlds::client::api::Client;
-use crate::worlds::{PasswordLink, Session, authorization_query, code_in, present};
 
-pub struct End<'a> {
+pub struct RunEnd<'a> {
     pub at_ms: u64,
     pub plan: &'a Plan,
     /// The nodes that healed.
     pub nodes: &'a [FinalState<'a>],
     /// Every token that was issued.
-    pub tokens: &'a [Minted],
+    pub tokens: &'a [MintedToken],
     /// The true time at which the views and clocks in `nodes` were taken.
     pub stood_ms: u64,
     /// The time from the heal until the nodes agreed. `None` if they did not.
     pub converged_ms: Option<u64>,
     /// The traffic in the idle time after the nodes agreed, if nothing changed meanwhile.
-    pub quiet: Option<Calm>,
+    pub quiet: Option<IdleTraffic>,
 }
 
-/// The traffic among nodes that agree, in a time without callers.
+/// The traffic between converged nodes during a period without client requests.
 #[derive(Clone, Copy, Debug)]
-pub struct Calm {
+pub struct IdleTraffic {
     pub span_ms: u64,
     /// Requests that the healed nodes sent, whether or not they arrived.
     pub asked: u64,
@@ -52,14 +52,14 @@ pub struct FinalState<'a> {
     pub latest: &'a Arc<View>,
 }
 
-impl End<'_> {
-    pub fn name(&self, place: usize) -> &str {
-        &self.plan.nodes[place]
+impl RunEnd<'_> {
+    pub fn name(&self, index: usize) -> &str {
+        &self.plan.nodes[index]
     }
 
     /// The name of the first node for which the predicate holds.
-    pub fn find(&self, holds: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
-        self.nodes.iter().find(|one| holds(one)).map(|one| self.name(one.node))
+    pub fn find(&self, predicate: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
+        self.nodes.iter().find(|one| predicate(one)).map(|one| self.name(one.node))
     }
 }
 
@@ -69,26 +69,26 @@ impl FinalState<'_> {
     }
 
     fn decide<Q: Question>(&self, question: &Q) -> Outcome<Q::Answer> {
-        let known = Known::default();
+        let known = WorkResults::default();
         question.decide(&Context { state: self.view, known: &known, now: self.now(), crypto: self.crypto })
     }
 
     /// Whether this node accepts the cookie of this session.
-    pub fn opens(&self, session: &Session) -> bool {
+    pub fn accepts_session(&self, session: &Session) -> bool {
         let question = OpenSession { cookie: session.value().unwrap_or_default().to_owned().into() };
-        at_once(&question, self.view, self.now(), self.crypto).is_some_and(|session| session.is_ok())
+        try_from_view(&question, self.view, self.now(), self.crypto).is_some_and(|session| session.is_ok())
     }
 
-    /// Whether this node would let somebody set a password who has this link, but no second factor.
+    /// Whether this node would set a password for a user who presents this link without a second factor.
     pub fn sets_password_by(&self, link: &PasswordLink) -> bool {
         link.sets_password(self.view, self.now(), self.crypto)
     }
 
     /// Whether this node accepts the link: it shows the page on which the owner sets a password, or asks for the second
     /// factor first.
-    pub fn shows_page_of(&self, link: &PasswordLink) -> bool {
+    pub fn accepts_link(&self, link: &PasswordLink) -> bool {
         let question = ReadLink { link: link.value.clone().into(), session: None };
-        at_once(&question, self.view, self.now(), self.crypto).is_some_and(|read| read.is_ok())
+        try_from_view(&question, self.view, self.now(), self.crypto).is_some_and(|read| read.is_ok())
     }
 
     /// Whether this node would answer an authorization request of the client, from the browser of this session, with a
@@ -105,6 +105,6 @@ impl FinalState<'_> {
 
     /// Whether this node would answer this token request of the client with tokens.
     pub fn gives_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> bool {
-        matches!(self.decide(&IssueToken(present(client, form))), Outcome::Done { answer: Ok(_), .. })
+        matches!(self.decide(&IssueToken(client_request(client, form))), Outcome::Done { answer: Ok(_), .. })
     }
 }

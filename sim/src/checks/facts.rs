@@ -1,4 +1,4 @@
-//! No node reports an event (`Fact`) that indicates a defect, unless a step of the plan caused it.
+//! Checks that no node reports a log event (`Fact`) that indicates a defect, unless a step of the plan caused it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,16 +7,16 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
-use super::{Check, Kinds, Moment, Observation, Result, ensure};
+use super::{Check, KindSet, Moment, Observation, Result, ensure};
 use crate::history::names;
-use crate::plan::{Step, Verb};
+use crate::plan::{Step, StepAction};
 
 #[derive(Default)]
-pub(super) struct Facts {
+pub(super) struct LogEventCheck {
     views: BTreeMap<usize, Arc<View>>,
 }
 
-impl Facts {
+impl LogEventCheck {
     /// Names a differing object, if the fact reports a divergence.
     fn detail(&self, node: usize, fact: &Fact) -> Option<String> {
         let Fact::Diverged { with } = fact else { return None };
@@ -25,9 +25,9 @@ impl Facts {
     }
 }
 
-impl Check for Facts {
-    fn watches(&self) -> Kinds {
-        Kinds::NOTED | Kinds::PUBLISHED
+impl Check for LogEventCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::NOTED | KindSet::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -35,33 +35,33 @@ impl Check for Facts {
             self.views.insert(moment.node, Arc::clone(after));
         }
         let Observation::Noted(fact) = observation else { return Ok(()) };
-        let planned = |wanted: fn(&Verb) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
-        let fine = match fact {
+        let planned = |wanted: fn(&StepAction) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
+        let is_expected = match fact {
             Fact::Unsound => false,
-            Fact::Diverged { .. } => planned(|verb| matches!(verb, Verb::Equivocate(_))),
-            Fact::StoreFailed { .. } => {
-                planned(|verb| matches!(verb, Verb::FailDisk(_) | Verb::FillDisk(_) | Verb::Clone(_)))
-            }
-            Fact::Superseded { stops, .. } => !stops || planned(|verb| matches!(verb, Verb::Clone(_))),
+            Fact::Diverged { .. } => planned(|verb| matches!(verb, StepAction::Equivocate(_))),
+            Fact::StoreFailed { .. } => planned(|verb| {
+                matches!(verb, StepAction::FailDisk(_) | StepAction::FillDisk(_) | StepAction::Clone(_))
+            }),
+            Fact::Superseded { stops, .. } => !stops || planned(|verb| matches!(verb, StepAction::Clone(_))),
             Fact::Restored { .. } => planned(|verb| verb.loses_data() || verb.is_hostile()),
-            Fact::Impersonated { .. } => planned(Verb::is_hostile),
-            Fact::Rejected { reason: Reject::Oversized, .. } => planned(|verb| matches!(verb, Verb::Forge(_))),
+            Fact::Impersonated { .. } => planned(StepAction::is_hostile),
+            Fact::Rejected { reason: Reject::Oversized, .. } => planned(|verb| matches!(verb, StepAction::Forge(_))),
             // An attacker that impersonates a member makes peers believe that the member holds more than it does. Their
             // deltas to the member are then incomplete, and the member refuses them as forged.
             Fact::Rejected { reason: Reject::Forged, .. } => {
-                let in_its_name = |step: &Step| step.verb.is_hostile() && step.on.names(moment.name());
-                planned(|verb| matches!(verb, Verb::ForgeDots(_))) || moment.plan.steps().any(in_its_name)
+                let impersonates = |step: &Step| step.verb.is_hostile() && step.on.names(moment.name());
+                planned(|verb| matches!(verb, StepAction::ForgeDots(_))) || moment.plan.steps().any(impersonates)
             }
             Fact::Rejected { reason: Reject::Version, .. } => false,
             _ => true,
         };
-        ensure!(fine, words(fact) + &self.detail(moment.node, fact).unwrap_or_default());
+        ensure!(is_expected, describe_defect(fact) + &self.detail(moment.node, fact).unwrap_or_default());
         Ok(())
     }
 }
 
 /// The reason why a fact means a defect.
-fn words(fact: &Fact) -> String {
+fn describe_defect(fact: &Fact) -> String {
     match fact {
         Fact::Unsound => "the disk does not contain what was written to it".into(),
         Fact::Diverged { with } => format!("the node has the same changes as {with}, but a different digest"),
@@ -76,13 +76,13 @@ fn words(fact: &Fact) -> String {
             format!("the node reports impersonation ({what} received from {from}), but its identity was never copied")
         }
         Fact::Rejected { from: Some(from), reason } => {
-            format!("a frame from {from} was rejected: {}", spaced(*reason))
+            format!("a frame from {from} was rejected: {}", reason_text(*reason))
         }
-        Fact::Rejected { from: None, reason } => format!("a frame was rejected: {}", spaced(*reason)),
+        Fact::Rejected { from: None, reason } => format!("a frame was rejected: {}", reason_text(*reason)),
         other => format!("{other:?}"),
     }
 }
 
-fn spaced(reason: Reject) -> String {
+fn reason_text(reason: Reject) -> String {
     reason.name().replace('_', " ")
 }

@@ -6,27 +6,27 @@ use std::collections::{HashMap, HashSet};
 use foldhash::fast::FixedState;
 use symbolon_core::time::Wall;
 
-use super::{Check, Kinds, Moment, Observation, Result, bail, ensure};
+use super::{Check, KindSet, Moment, Observation, Result, bail, ensure};
 
 /// A clock that has lost more than this since boot was set back, and does not merely run slowly.
 const MAX_SLEW_MS: u64 = 1000;
 
 #[derive(Default)]
-pub(super) struct Frames {
+pub(super) struct FrameCheck {
     /// The time at which each request was sent, by the clock of its sender and in true time.
     sent: HashMap<u64, (Wall, u64), FixedState>,
     /// The true time at which each node last booted.
     booted_ms: HashMap<usize, u64, FixedState>,
     /// The requests that each node has accepted in its present incarnation.
-    taken: HashMap<usize, HashSet<u64, FixedState>, FixedState>,
+    accepted: HashMap<usize, HashSet<u64, FixedState>, FixedState>,
 }
 
-impl Frames {
-    fn took(&mut self, moment: Moment<'_>, name: u64, wall: Wall, began: Wall) -> Result<()> {
+impl FrameCheck {
+    fn check_accepted(&mut self, moment: Moment<'_>, name: u64, wall: Wall, began: Wall) -> Result<()> {
         let Some((sent, sent_ms)) = self.sent.get(&name).copied() else {
             bail!("the node accepted a frame that no node had sent")
         };
-        ensure!(self.taken.entry(moment.node).or_default().insert(name), "a frame was accepted twice");
+        ensure!(self.accepted.entry(moment.node).or_default().insert(name), "a frame was accepted twice");
         // After the node's clock was set back, its reading at boot no longer orders frames, and only true time does.
         let booted_ms = self.booted_ms.get(&moment.node).copied().unwrap_or_default();
         let is_set_back = wall.0 + MAX_SLEW_MS < began.0 + moment.at_ms.saturating_sub(booted_ms);
@@ -43,9 +43,9 @@ impl Frames {
     }
 }
 
-impl Check for Frames {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::ENDED | Kinds::REQUESTED | Kinds::TOOK
+impl Check for FrameCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::ENDED | KindSet::REQUESTED | KindSet::TOOK
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -56,9 +56,9 @@ impl Check for Frames {
             Observation::Booted { .. } => {
                 self.booted_ms.insert(moment.node, moment.at_ms);
             }
-            Observation::Took { name, wall, began } => return self.took(moment, *name, *wall, *began),
+            Observation::Took { name, wall, began } => return self.check_accepted(moment, *name, *wall, *began),
             Observation::Ended => {
-                self.taken.remove(&moment.node);
+                self.accepted.remove(&moment.node);
             }
             _ => {}
         }

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{EntryId, Roster, StatementKind};
 
-use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, ensure};
-use crate::worlds::Call;
+use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, ensure};
+use crate::modes::Call;
 
 #[derive(Default)]
 pub(super) struct Invitees {
@@ -20,8 +20,8 @@ pub(super) struct Invitees {
 }
 
 impl Check for Invitees {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -50,7 +50,7 @@ impl Check for Invitees {
         Ok(())
     }
 
-    fn heard(&mut self, _: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
+    fn heard(&mut self, _: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         match &last.call {
             Call::Join { name, node, .. } => {
                 if let Some(inviter) = self.ids.get(&last.node) {

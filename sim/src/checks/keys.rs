@@ -4,23 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use symbolon_core::oauth::{Flaw, Presented, Proof};
+use symbolon_core::oauth::{PresentedToken, SignatureCache, TokenError};
 use symbolon_core::state::{NodeRecord, View};
 
-use super::{Check, End, FinalState, Kinds, Log, Moment, Observation, Result, bail};
+use super::{CallLog, Check, FinalState, KindSet, Moment, Observation, Result, RunEnd, bail};
 
 #[derive(Default)]
-pub(super) struct Keys {
+pub(super) struct SigningKeyCheck {
     /// The signing keys on each disk, according to the node records that it stores.
     known: BTreeMap<usize, BTreeSet<Arc<str>>>,
     /// The keys that signed the tokens issued so far.
     used: BTreeSet<Arc<str>>,
-    /// Keys of issued tokens that at some time were on no disk of a node that heals. Nobody can bring them back.
+    /// Keys of issued tokens that were at some point on no disk of a node that heals. They cannot be recovered.
     lost: BTreeSet<Arc<str>>,
 }
 
-impl Keys {
-    fn holds(&mut self, moment: Moment<'_>, view: &View) {
+impl SigningKeyCheck {
+    fn record_keys(&mut self, moment: Moment<'_>, view: &View) {
         let records = view.nodes.values().chain(view.former.values());
         let now = records.flat_map(|record| record.token_keys.iter().map(|key| key.kid.clone())).collect();
         let before = self.known.insert(moment.node, now).unwrap_or_default();
@@ -37,7 +37,7 @@ impl Keys {
 
 /// Whether the node records of two views publish the same keys. This is a quick comparison, which may return false
 /// although the keys are equal.
-fn publish_alike(one: &View, other: &View) -> bool {
+fn have_same_keys(one: &View, other: &View) -> bool {
     let alike = |(one, other): (&Arc<NodeRecord>, &Arc<NodeRecord>)| {
         let same_keys = || one.token_keys.iter().map(|key| &key.kid).eq(other.token_keys.iter().map(|key| &key.kid));
         Arc::ptr_eq(one, other) || (one.node == other.node && same_keys())
@@ -47,17 +47,17 @@ fn publish_alike(one: &View, other: &View) -> bool {
     one.former.ptr_eq(&other.former) && (one.nodes.ptr_eq(&other.nodes) || same_nodes())
 }
 
-impl Check for Keys {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED | Kinds::ISSUED
+impl Check for SigningKeyCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::ISSUED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Booted { view, .. } => self.holds(moment, view),
+            Observation::Booted { view, .. } => self.record_keys(moment, view),
             Observation::Published { before, after, .. } => {
-                if !publish_alike(before, after) {
-                    self.holds(moment, after);
+                if !have_same_keys(before, after) {
+                    self.record_keys(moment, after);
                 }
                 let unknown = after.signer.as_ref().filter(|signer| !after.token_keys.contains_key(&signer.kid));
                 return unknown
@@ -74,22 +74,25 @@ impl Check for Keys {
         Ok(())
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         if end.converged_ms.is_none() {
             return Ok(());
         }
         for token in end.tokens.iter().filter(|token| !self.lost.contains(&token.kid)) {
-            let Ok(read) = Presented::read(&token.token) else { continue };
+            let Ok(read) = PresentedToken::read(&token.token) else { continue };
             let issuer = end.name(token.issuer);
             let lacks = |one: &FinalState<'_>| {
                 // The keys of an expelled node and of its invitees are no longer trusted.
                 let is_invitee = end.plan.is_newcomer(token.issuer) && end.plan.expels();
                 let is_excluded =
-                    |node| one.view.roster.is_out(node) || (is_invitee && !one.view.roster.is_member(node));
+                    |node| one.view.roster.is_removed(node) || (is_invitee && !one.view.roster.is_member(node));
                 let record = one.view.nodes.values().find(|node| *node.name == *issuer);
                 !one.view.key_is_withdrawn(&token.kid)
                     && !record.is_some_and(|node| is_excluded(node.node))
-                    && matches!(read.judge(one.view, one.wall, &Proof::default()), Err(Flaw::UnknownKey(_)))
+                    && matches!(
+                        read.judge(one.view, one.wall, &SignatureCache::default()),
+                        Err(TokenError::UnknownKey(_))
+                    )
             };
             if let Some(here) = end.find(lacks) {
                 bail!("{here} does not have the signing key for token {} from {issuer}", token.name);

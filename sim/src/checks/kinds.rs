@@ -1,83 +1,83 @@
-//! Kinds of observations. Each check names the kinds that it needs, and is not called for the others.
+//! Sets of observation kinds. Each check declares the kinds that it needs, and is not called for the others.
 
 use std::ops::BitOr;
 
 use super::Observation;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Kinds(u32);
+pub struct KindSet(u32);
 
-impl Kinds {
+impl KindSet {
     pub(super) const COUNT: usize = u32::BITS as usize;
-    pub const NONE: Kinds = Kinds(0);
-    pub const BOOTED: Kinds = Kinds(1);
-    pub const ENDED: Kinds = Kinds(1 << 1);
-    pub const RECOVERY: Kinds = Kinds(1 << 31);
-    pub const WROTE: Kinds = Kinds(1 << 2);
-    pub const LANDED: Kinds = Kinds(1 << 3);
-    pub const PUBLISHED: Kinds = Kinds(1 << 4);
-    pub const SENT: Kinds = Kinds(1 << 5);
-    pub const REQUESTED: Kinds = Kinds(1 << 6);
-    pub const TOOK: Kinds = Kinds(1 << 7);
-    pub const ASKED: Kinds = Kinds(1 << 8);
+    pub const NONE: KindSet = KindSet(0);
+    pub const BOOTED: KindSet = KindSet(1);
+    pub const ENDED: KindSet = KindSet(1 << 1);
+    pub const RECOVERY: KindSet = KindSet(1 << 31);
+    pub const WROTE: KindSet = KindSet(1 << 2);
+    pub const LANDED: KindSet = KindSet(1 << 3);
+    pub const PUBLISHED: KindSet = KindSet(1 << 4);
+    pub const SENT: KindSet = KindSet(1 << 5);
+    pub const REQUESTED: KindSet = KindSet(1 << 6);
+    pub const TOOK: KindSet = KindSet(1 << 7);
+    pub const ASKED: KindSet = KindSet(1 << 8);
     /// Calls have a method of their own, [`super::Check::heard`].
-    const HEARD: Kinds = Kinds(1 << 9);
-    pub const ANSWERED: Kinds = Kinds(1 << 10);
-    pub const NOTED: Kinds = Kinds(1 << 11);
-    pub const ISSUED: Kinds = Kinds(1 << 12);
-    pub const JUDGED: Kinds = Kinds(1 << 13);
-    pub const FORGED: Kinds = Kinds(1 << 14);
-    pub const LIED: Kinds = Kinds(1 << 15);
-    pub const CLONED: Kinds = Kinds(1 << 16);
-    pub const SECRETS: Kinds = Kinds(1 << 17);
-    pub const OVERHEARD: Kinds = Kinds(1 << 18);
-    pub const TOLD: Kinds = Kinds(1 << 19);
-    pub const ENTRUSTED: Kinds = Kinds(1 << 20);
-    pub const LET_IN: Kinds = Kinds(1 << 21);
+    const CALL_RESULT: KindSet = KindSet(1 << 9);
+    pub const ANSWERED: KindSet = KindSet(1 << 10);
+    pub const NOTED: KindSet = KindSet(1 << 11);
+    pub const ISSUED: KindSet = KindSet(1 << 12);
+    pub const JUDGED: KindSet = KindSet(1 << 13);
+    pub const FORGED: KindSet = KindSet(1 << 14);
+    pub const LIED: KindSet = KindSet(1 << 15);
+    pub const CLONED: KindSet = KindSet(1 << 16);
+    pub const SECRETS: KindSet = KindSet(1 << 17);
+    pub const OVERHEARD: KindSet = KindSet(1 << 18);
+    pub const TOLD: KindSet = KindSet(1 << 19);
+    pub const ENTRUSTED: KindSet = KindSet(1 << 20);
+    pub const LET_IN: KindSet = KindSet(1 << 21);
 
-    pub(super) fn of(observation: &Observation<'_>) -> Kinds {
+    pub(super) fn of(observation: &Observation<'_>) -> KindSet {
         match observation {
-            Observation::Booted { .. } => Kinds::BOOTED,
-            Observation::Ended => Kinds::ENDED,
-            Observation::Recovery(_) => Kinds::RECOVERY,
-            Observation::Wrote(_) => Kinds::WROTE,
-            Observation::Landed(_) => Kinds::LANDED,
-            Observation::Published { .. } => Kinds::PUBLISHED,
-            Observation::Sent(_) => Kinds::SENT,
-            Observation::Requested { .. } => Kinds::REQUESTED,
-            Observation::Took { .. } => Kinds::TOOK,
-            Observation::Asked(_) => Kinds::ASKED,
-            Observation::Heard { .. } => Kinds::HEARD,
-            Observation::Answered { .. } => Kinds::ANSWERED,
-            Observation::Noted(_) => Kinds::NOTED,
-            Observation::Issued(_) => Kinds::ISSUED,
-            Observation::Judged { .. } => Kinds::JUDGED,
-            Observation::Overheard { .. } => Kinds::OVERHEARD,
-            Observation::Forged { .. } => Kinds::FORGED,
-            Observation::Lied { .. } => Kinds::LIED,
-            Observation::Cloned => Kinds::CLONED,
-            Observation::Secrets(_) => Kinds::SECRETS,
-            Observation::Told { .. } => Kinds::TOLD,
-            Observation::Entrusted(_) => Kinds::ENTRUSTED,
-            Observation::LetIn { .. } => Kinds::LET_IN,
+            Observation::Booted { .. } => KindSet::BOOTED,
+            Observation::Ended => KindSet::ENDED,
+            Observation::Recovery(_) => KindSet::RECOVERY,
+            Observation::Wrote(_) => KindSet::WROTE,
+            Observation::Landed(_) => KindSet::LANDED,
+            Observation::Published { .. } => KindSet::PUBLISHED,
+            Observation::Sent(_) => KindSet::SENT,
+            Observation::Requested { .. } => KindSet::REQUESTED,
+            Observation::Took { .. } => KindSet::TOOK,
+            Observation::Asked(_) => KindSet::ASKED,
+            Observation::Heard { .. } => KindSet::CALL_RESULT,
+            Observation::Answered { .. } => KindSet::ANSWERED,
+            Observation::Noted(_) => KindSet::NOTED,
+            Observation::Issued(_) => KindSet::ISSUED,
+            Observation::Judged { .. } => KindSet::JUDGED,
+            Observation::Overheard { .. } => KindSet::OVERHEARD,
+            Observation::Forged { .. } => KindSet::FORGED,
+            Observation::Lied { .. } => KindSet::LIED,
+            Observation::Cloned => KindSet::CLONED,
+            Observation::Secrets(_) => KindSet::SECRETS,
+            Observation::Told { .. } => KindSet::TOLD,
+            Observation::Entrusted(_) => KindSet::ENTRUSTED,
+            Observation::LetIn { .. } => KindSet::LET_IN,
         }
     }
 
     /// The index of the first kind in this set.
-    pub(super) fn place(self) -> usize {
+    pub(super) fn index(self) -> usize {
         self.0.trailing_zeros() as usize
     }
 
     /// True if the set contains the kind with this index.
-    pub(super) fn holds(self, place: usize) -> bool {
-        self.0 & (1 << place) != 0
+    pub(super) fn contains(self, index: usize) -> bool {
+        self.0 & (1 << index) != 0
     }
 }
 
-impl BitOr for Kinds {
-    type Output = Kinds;
+impl BitOr for KindSet {
+    type Output = KindSet;
 
-    fn bitor(self, other: Kinds) -> Kinds {
-        Kinds(self.0 | other.0)
+    fn bitor(self, other: KindSet) -> KindSet {
+        KindSet(self.0 | other.0)
     }
 }

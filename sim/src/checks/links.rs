@@ -1,36 +1,36 @@
-//! Where nodes require the secret of the replica link, they accept nobody without it: no node that lost the secret, no
-//! thief of a node's identity keys, and nobody who sits between two nodes and relays their messages.
+//! Checks that a node that requires the link secret accepts no peer without it: not a node that lost the secret, not
+//! an attacker with stolen identity keys, and not a man in the middle who relays messages.
 
-use super::{Check, Entrusted, Kinds, Moment, Observation, Result, Way, bail};
-use crate::plan::{Plan, Verb};
+use super::{Check, KindSet, LinkSecretState, Moment, Observation, PeerChannel, Result, bail};
+use crate::plan::{Plan, StepAction};
 
 /// A request that was under way when its link secret became invalid may still be accepted for this long.
-const PARTING_MS: u64 = 1_000;
+const IN_FLIGHT_GRACE_MS: u64 = 1_000;
 
 pub(super) struct ReplicaLinks {
     /// The link secrets that each node has, and since when.
-    nodes: Vec<(Entrusted, u64)>,
+    nodes: Vec<(LinkSecretState, u64)>,
     /// True if the plan clones a node. Then two nodes have one identity, and the check cannot tell them apart.
     has_clone: bool,
 }
 
 impl ReplicaLinks {
     pub(super) fn new(plan: &Plan) -> ReplicaLinks {
-        let has_clone = plan.steps().any(|step| matches!(step.verb, Verb::Clone(_)));
+        let has_clone = plan.steps().any(|step| matches!(step.verb, StepAction::Clone(_)));
         ReplicaLinks { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
     }
 
     /// The link secrets that a node has. `None` if they changed so shortly before this time that requests may still be
     /// under way.
-    fn settled(&self, node: usize, at_ms: u64) -> Option<Entrusted> {
+    fn stable_secrets(&self, node: usize, at_ms: u64) -> Option<LinkSecretState> {
         let (known, since_ms) = self.nodes[node];
-        (since_ms == 0 || since_ms + PARTING_MS < at_ms).then_some(known)
+        (since_ms == 0 || since_ms + IN_FLIGHT_GRACE_MS < at_ms).then_some(known)
     }
 }
 
 impl Check for ReplicaLinks {
-    fn watches(&self) -> Kinds {
-        Kinds::ENTRUSTED | Kinds::LET_IN
+    fn watches(&self) -> KindSet {
+        KindSet::ENTRUSTED | KindSet::LET_IN
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -43,30 +43,30 @@ impl Check for ReplicaLinks {
             _ => return Ok(()),
         };
         let name = &moment.plan.nodes[from];
-        let known = self.settled(moment.node, asked_ms).zip(self.settled(from, asked_ms));
+        let known = self.stable_secrets(moment.node, asked_ms).zip(self.stable_secrets(from, asked_ms));
         match (way, known.filter(|(own, other)| own.requires || other.requires)) {
-            (Way::Swapped, _) => {
+            (PeerChannel::Swapped, _) => {
                 bail!("a replica link was accepted from a caller that swapped the node IDs and posed as {name}")
             }
             (_, None) => Ok(()),
-            (Way::Http | Way::Link, Some((own, other))) if own.shares_with(other) => Ok(()),
-            (Way::Http | Way::Link, Some(_)) => {
+            (PeerChannel::Http | PeerChannel::Link, Some((own, other))) if own.shares_with(other) => Ok(()),
+            (PeerChannel::Http | PeerChannel::Link, Some(_)) => {
                 bail!("the node responds to a frame from {name}, although they share no link secret")
             }
-            (Way::Relay | Way::Intruder, Some((own, _))) if !own.requires => Ok(()),
-            (Way::Relay, Some(_)) => {
+            (PeerChannel::Relay | PeerChannel::Intruder, Some((own, _))) if !own.requires => Ok(()),
+            (PeerChannel::Relay, Some(_)) => {
                 bail!("a replica link with {name} passes through a relay that does not have the link secret")
             }
-            (Way::Intruder, Some(_)) => {
+            (PeerChannel::Intruder, Some(_)) => {
                 bail!("a replica link was accepted from an attacker with the identity of {name} but no link secret")
             }
         }
     }
 }
 
-impl Entrusted {
+impl LinkSecretState {
     /// Whether both nodes accept a common secret.
-    fn shares_with(&self, other: Entrusted) -> bool {
+    fn shares_with(&self, other: LinkSecretState) -> bool {
         self.secrets.iter().flatten().any(|secret| other.secrets.contains(&Some(*secret)))
     }
 }

@@ -1,38 +1,38 @@
-//! The calls of a run that succeeded, in their order. Checks about people and apps look up here who opened a session or
+//! The log of a run's successful calls, in order. Checks about users and apps use it to find who created a session or
 //! grant, and what ended it.
 
 use std::collections::BTreeMap;
 use std::slice::Iter;
 
-use symbolon_core::ask::at_once;
 use symbolon_core::oauth::UserInfo;
+use symbolon_core::request::try_from_view;
 
-use super::{End, FinalState, Moment};
-use crate::plan::verb::Authorize;
-use crate::worlds::client::api::Client;
-use crate::worlds::{Call, Heard, PasswordLink, PasswordLinkCall, Session, refreshing};
+use super::{FinalState, Moment, RunEnd};
+use crate::modes::client::api::Client;
+use crate::modes::{Call, CallResult, PasswordLink, PasswordLinkCall, Session, refresh_form};
+use crate::plan::action::Authorize;
 
 /// The calls that succeeded so far.
 #[derive(Default)]
-pub struct Log {
-    calls: Vec<Logged>,
+pub struct CallLog {
+    calls: Vec<LoggedCall>,
     /// Nodes whose disk was lost or restored, each with the number of calls before the loss. Such a node may have lost
     /// what it acknowledged before any peer had it.
-    broken: BTreeMap<usize, usize>,
+    disk_losses: BTreeMap<usize, usize>,
 }
 
 /// A call that succeeded, and its answer.
-pub struct Logged {
+pub struct LoggedCall {
     pub call: Call,
-    pub heard: Heard,
+    pub heard: CallResult,
     pub node: usize,
     pub asked_ms: u64,
     /// When the caller got the answer.
     pub at_ms: u64,
 }
 
-/// A code that an app got for a person.
-pub(super) struct Code<'a> {
+/// An authorization code that an app received for a user.
+pub(super) struct LoggedCode<'a> {
     pub value: &'a str,
     pub client: &'a Client,
     pub session: &'a Session,
@@ -53,73 +53,76 @@ pub(super) struct LoggedGrant<'a> {
     pub by: usize,
 }
 
-impl Log {
-    pub(super) fn add(&mut self, moment: Moment<'_>, call: &Call, heard: &Heard, asked_ms: u64) {
+impl CallLog {
+    pub(super) fn add(&mut self, moment: Moment<'_>, call: &Call, heard: &CallResult, asked_ms: u64) {
         let (call, heard) = (call.clone(), heard.clone());
-        self.calls.push(Logged { call, heard, node: moment.node, asked_ms, at_ms: moment.at_ms });
+        self.calls.push(LoggedCall { call, heard, node: moment.node, asked_ms, at_ms: moment.at_ms });
     }
 
     /// Notes that a node starts on an older disk, or on an empty one.
-    pub(super) fn breaks(&mut self, node: usize) {
-        self.broken.insert(node, self.calls.len());
+    pub(super) fn record_disk_loss(&mut self, node: usize) {
+        self.disk_losses.insert(node, self.calls.len());
     }
 
-    pub(super) fn calls(&self) -> Iter<'_, Logged> {
+    pub(super) fn calls(&self) -> Iter<'_, LoggedCall> {
         self.calls.iter()
     }
 
     /// The calls to a node whose effects are still on its disk.
-    pub(super) fn kept_by(&self, node: usize) -> impl DoubleEndedIterator<Item = &Logged> {
-        let lost = self.broken.get(&node).copied().unwrap_or(0);
+    pub(super) fn durable_on(&self, node: usize) -> impl DoubleEndedIterator<Item = &LoggedCall> {
+        let lost = self.disk_losses.get(&node).copied().unwrap_or(0);
         self.calls[lost..].iter().filter(move |logged| logged.node == node)
     }
 
     /// Whether every node still has the disk that it began with.
-    pub(super) fn is_whole(&self) -> bool {
-        self.broken.is_empty()
+    pub(super) fn no_disk_lost(&self) -> bool {
+        self.disk_losses.is_empty()
     }
 
     /// Whether all nodes must end up with the changes that this node acknowledged: the node healed and kept its disk,
     /// and the cluster converged.
-    pub(super) fn is_known(&self, end: &End<'_>, node: usize) -> bool {
-        end.converged_ms.is_some() && !self.broken.contains_key(&node) && end.nodes.iter().any(|one| one.node == node)
+    pub(super) fn is_replicated(&self, end: &RunEnd<'_>, node: usize) -> bool {
+        end.converged_ms.is_some()
+            && !self.disk_losses.contains_key(&node)
+            && end.nodes.iter().any(|one| one.node == node)
     }
 
     /// The user who opened a session.
     pub(super) fn user(&self, session: &Session) -> Option<&str> {
-        let opened = |logged: &&Logged| matches!(&logged.heard, Heard::Session(one) if one.cookie == session.cookie);
+        let opened =
+            |logged: &&LoggedCall| matches!(&logged.heard, CallResult::Session(one) if one.cookie == session.cookie);
         self.calls().rfind(opened)?.call.signs_in()
     }
 
     /// The client with this id, as it was created.
     pub(super) fn client(&self, id: &str) -> Option<&Client> {
         self.calls().rev().find_map(|logged| match &logged.heard {
-            Heard::Client(client) if client.id == id => Some(client),
+            CallResult::Client(client) if client.id == id => Some(client),
             _ => None,
         })
     }
 
     /// The call by which the owner of a session signed out.
-    pub(super) fn logout(&self, session: &Session) -> Option<&Logged> {
+    pub(super) fn logout(&self, session: &Session) -> Option<&LoggedCall> {
         self.calls().rfind(|logged| logged.signs_out(session))
     }
 
-    pub(super) fn codes(&self) -> impl DoubleEndedIterator<Item = Code<'_>> {
+    pub(super) fn codes(&self) -> impl DoubleEndedIterator<Item = LoggedCode<'_>> {
         self.calls().filter_map(|logged| match (&logged.call, &logged.heard) {
-            (Call::Authorize { client, session, how }, Heard::Code(value)) => {
-                Some(Code { value, client, session, how, by: logged.node, at_ms: logged.at_ms })
+            (Call::Authorize { client, session, how }, CallResult::Code(value)) => {
+                Some(LoggedCode { value, client, session, how, by: logged.node, at_ms: logged.at_ms })
             }
             _ => None,
         })
     }
 
-    pub(super) fn code(&self, value: &str) -> Option<Code<'_>> {
+    pub(super) fn code(&self, value: &str) -> Option<LoggedCode<'_>> {
         self.codes().rfind(|code| code.value == value)
     }
 
     pub(super) fn grants(&self) -> impl Iterator<Item = LoggedGrant<'_>> {
         self.calls().filter_map(|logged| match (&logged.call, &logged.heard) {
-            (Call::Redeem { client, code }, Heard::Tokens { access, refresh, id }) => {
+            (Call::Redeem { client, code }, CallResult::Tokens { access, refresh, id }) => {
                 let (refresh, id) = (refresh.as_deref(), id.as_deref());
                 Some(LoggedGrant { code, client, access, refresh, id, by: logged.node })
             }
@@ -128,7 +131,7 @@ impl Log {
     }
 }
 
-impl Logged {
+impl LoggedCall {
     pub(super) fn signs_out(&self, session: &Session) -> bool {
         matches!(&self.call, Call::Logout(ended) if ended.cookie == session.cookie)
     }
@@ -142,7 +145,7 @@ impl Logged {
     }
 
     /// The user whom this call disabled or deleted.
-    pub(super) fn shuts_out(&self) -> Option<&str> {
+    pub(super) fn blocked_user(&self) -> Option<&str> {
         match &self.call {
             Call::SetDisabled { user, disabled: true } | Call::DeleteUser(user) => Some(user),
             _ => None,
@@ -152,13 +155,13 @@ impl Logged {
 
 impl LoggedGrant<'_> {
     /// Whether a node answers the app's userinfo request for this grant.
-    pub(super) fn is_served(&self, on: &FinalState<'_>) -> bool {
+    pub(super) fn userinfo_succeeds(&self, on: &FinalState<'_>) -> bool {
         let question = UserInfo::new(self.access.to_owned());
-        at_once(&question, on.view, on.now(), on.crypto).is_some_and(|told| told.is_ok())
+        try_from_view(&question, on.view, on.now(), on.crypto).is_some_and(|result| result.is_ok())
     }
 
     /// Whether a node exchanges the refresh token for new tokens.
-    pub(super) fn is_refreshed(&self, on: &FinalState<'_>) -> bool {
-        self.refresh.is_some_and(|token| on.gives_tokens(self.client, refreshing(token)))
+    pub(super) fn refresh_succeeds(&self, on: &FinalState<'_>) -> bool {
+        self.refresh.is_some_and(|token| on.gives_tokens(self.client, refresh_form(token)))
     }
 }

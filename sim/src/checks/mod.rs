@@ -1,9 +1,10 @@
-//! Checks: the invariants that every run must keep, each in a file of its own. A check observes the run, and changes
-//! nothing.
+//! The invariants that every run must satisfy, one per file. A check observes the run and never changes it.
 
 mod access;
 mod answers;
 mod arbiters;
+mod audit;
+mod backchannel_logout;
 mod clock_jumps;
 mod codes;
 mod consents;
@@ -11,74 +12,75 @@ mod convergence;
 mod denials;
 mod devices;
 mod digests;
+mod disruptions;
 mod dots;
 mod end;
 mod ended_sessions;
+mod expelled_nodes;
 mod facts;
+mod forgeries;
 mod frames;
-mod good_links;
+mod guarantees;
+mod idle_traffic;
 mod invitees;
 mod keys;
 mod kinds;
 mod laws;
-mod lies;
 mod links;
 mod log;
 mod members;
 mod observation;
-mod outsiders;
-mod peace;
-mod promises;
-mod quiet;
 mod recovery;
+mod reference_model;
 mod refreshes;
 mod removals;
 mod resets;
 mod revocation;
 mod revoked_invitations;
+mod revoked_links;
 mod second_factors;
 mod secrets;
 mod sessions;
 mod stages;
-mod strangers;
 mod tokens;
-mod trail;
-mod truth;
+mod uninvited_nodes;
 mod used_links;
+mod valid_links;
 mod vector;
 mod verdicts;
-mod visits;
-mod void_links;
 mod wrapping;
 
 use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 
+use crate::modes::Call;
 use crate::plan::{KeyedRng, Plan};
-use crate::worlds::Call;
 
-pub use convergence::{differing, same_entries};
-pub use end::{Calm, End, FinalState};
-pub use kinds::Kinds;
-pub use log::{Log, Logged};
-pub use observation::{Continuity, Entrusted, Lie, Minted, Moment, Observation, RecoveryStep, Shows, Way};
+pub use convergence::{describe_differences, same_entries};
+pub use end::{FinalState, IdleTraffic, RunEnd};
+pub use kinds::KindSet;
+pub use log::{CallLog, LoggedCall};
+pub use observation::{
+    Detectability, DiskContinuity, ForgedChange, LinkSecretState, MintedToken, Moment, Observation, PeerChannel,
+    RecoveryStep,
+};
 pub use symbolon_engine::Failure;
 pub(crate) use verdicts::is_missing_changes;
 
 /// One invariant. Each method fails with a description of what is wrong.
 pub trait Check {
     /// The kinds of observations that [`Check::see`] is called for.
-    fn watches(&self) -> Kinds {
-        Kinds::NONE
+    fn watches(&self) -> KindSet {
+        KindSet::NONE
     }
 
-    /// Looks at an observation of the run.
+    /// Checks one observation of the run.
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let _ = (moment, observation);
         Ok(())
     }
 
     /// Checks a call that has just succeeded, the last one in the log.
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let _ = (moment, last, log);
         Ok(())
     }
@@ -89,8 +91,8 @@ pub trait Check {
         Ok(())
     }
 
-    /// Judges the end of the run.
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+    /// Checks the final state of the run.
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let _ = (end, log);
         Ok(())
     }
@@ -101,32 +103,34 @@ pub trait Check {
     }
 }
 
-/// The label of the random draw that decides whether a run is searched for leaked secrets.
-const SCAN: u64 = 60;
-/// Frames are searched for secrets in all written plans, and in this many of a thousand drawn ones.
-const SCANNED: u64 = 5;
-/// Rows on disk are searched for secrets in this many of a thousand drawn plans. Unlike frames, rows have their real
+/// The random key that decides whether a run is scanned for leaked secrets.
+const SCAN_RNG_KEY: u64 = 60;
+/// Frames are scanned for secrets in all strict plans, and in this many per thousand lenient ones, such as generated
+/// plans.
+const FRAME_SCAN_PERMILLE: u64 = 5;
+/// Disk rows are also scanned in this many per thousand of the other plans. Unlike frames, rows have their real
 /// format in every plan.
-const ROWS_SCANNED: u64 = 125;
+const ROW_SCAN_PERMILLE: u64 = 125;
 
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
 /// are.
-pub fn scans(plan: &Plan) -> bool {
-    !plan.forgiving || KeyedRng::of(plan.seed, SCAN).permille(SCANNED)
+pub fn scans_frames(plan: &Plan) -> bool {
+    !plan.forgiving || KeyedRng::of(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE)
 }
 
 fn scans_rows(plan: &Plan) -> bool {
-    scans(plan) || KeyedRng::of(plan.seed, SCAN).at(1).permille(ROWS_SCANNED)
+    scans_frames(plan) || KeyedRng::of(plan.seed, SCAN_RNG_KEY).at(1).permille(ROW_SCAN_PERMILLE)
 }
 
 pub struct Checks {
     /// Each check with its stable name.
     all: Vec<(&'static str, Box<dyn Check>)>,
     /// For each kind of observations, the indices into `all` of the checks that watch that kind.
-    watching: [Vec<usize>; Kinds::COUNT],
-    log: Log,
-    /// True once the nodes agree, or their time to agree is up. The state that they hold then is judged at the end.
-    stood: bool,
+    watching: [Vec<usize>; KindSet::COUNT],
+    log: CallLog,
+    /// True once the nodes have converged or the deadline for it has passed. The final checks use the state at that
+    /// time.
+    is_final: bool,
     failure: Option<Failure>,
 }
 
@@ -134,60 +138,60 @@ impl Checks {
     pub fn new(plan: &Plan) -> Checks {
         let all: Vec<(&'static str, Box<dyn Check>)> = vec![
             ("convergence", Box::new(convergence::Convergence)),
-            ("lies", Box::new(lies::Lies::new(plan))),
-            ("truth", Box::new(truth::Truth::default())),
-            ("dots", Box::new(dots::Dots::default())),
-            ("vector", Box::new(vector::Vector::default())),
-            ("digests", Box::new(digests::Digests::default())),
+            ("lies", Box::new(forgeries::ForgeryCheck::new(plan))),
+            ("truth", Box::new(reference_model::ReferenceModelCheck::default())),
+            ("dots", Box::new(dots::UniqueDotCheck::default())),
+            ("vector", Box::new(vector::MonotonicityCheck::default())),
+            ("digests", Box::new(digests::DigestCheck::default())),
             ("revocation", Box::new(revocation::Revocation::default())),
             ("recovery", Box::new(recovery::Recovery::default())),
             ("tokens", Box::new(tokens::TokenValidity::default())),
-            ("verdicts", Box::new(verdicts::Verdicts)),
-            ("denials", Box::new(denials::Denials)),
-            ("sessions", Box::new(sessions::Sessions)),
+            ("verdicts", Box::new(verdicts::TokenVerdictCheck)),
+            ("denials", Box::new(denials::DeletedClientCheck)),
+            ("sessions", Box::new(sessions::SessionCheck)),
             ("ended-sessions", Box::new(ended_sessions::EndedSessions)),
             ("used-links", Box::new(used_links::UsedLinks)),
-            ("resets", Box::new(resets::Resets)),
-            ("void-links", Box::new(void_links::VoidLinks)),
+            ("resets", Box::new(resets::PasswordResetCheck)),
+            ("void-links", Box::new(revoked_links::RevokedLinkCheck)),
             ("second-factors", Box::new(second_factors::SecondFactors)),
-            ("good-links", Box::new(good_links::GoodLinks)),
-            ("codes", Box::new(codes::Redemptions::default())),
-            ("arbiters", Box::new(arbiters::Arbiters::new(plan))),
-            ("refreshes", Box::new(refreshes::Refreshes)),
-            ("consents", Box::new(consents::Consents)),
-            ("devices", Box::new(devices::Devices)),
-            ("access", Box::new(access::Access)),
-            ("promises", Box::new(promises::Promises)),
-            ("visits", Box::new(visits::Visits::default())),
-            ("members", Box::new(members::Members::default())),
+            ("good-links", Box::new(valid_links::ValidLinkCheck)),
+            ("codes", Box::new(codes::RedemptionCheck::default())),
+            ("arbiters", Box::new(arbiters::ArbiterCheck::new(plan))),
+            ("refreshes", Box::new(refreshes::RefreshRotationCheck)),
+            ("consents", Box::new(consents::ConsentCheck)),
+            ("devices", Box::new(devices::DeviceGrantCheck)),
+            ("access", Box::new(access::AppAccessCheck)),
+            ("promises", Box::new(guarantees::GuaranteeCheck)),
+            ("visits", Box::new(backchannel_logout::BackchannelLogoutCheck::default())),
+            ("members", Box::new(members::ExpulsionCheck::default())),
             ("invitees", Box::new(invitees::Invitees::default())),
             ("revoked-invitations", Box::new(revoked_invitations::RevokedInvitations::default())),
-            ("outsiders", Box::new(outsiders::Outsiders::default())),
+            ("outsiders", Box::new(expelled_nodes::ExpelledNodeCheck::default())),
             ("links", Box::new(links::ReplicaLinks::new(plan))),
-            ("keys", Box::new(keys::Keys::default())),
-            ("stages", Box::new(stages::Stages::default())),
-            ("wrapping", Box::new(wrapping::WrappingKeys::default())),
-            ("strangers", Box::new(strangers::Strangers::default())),
+            ("keys", Box::new(keys::SigningKeyCheck::default())),
+            ("stages", Box::new(stages::KeyLifecycleCheck::default())),
+            ("wrapping", Box::new(wrapping::WrappingKeyCheck::default())),
+            ("strangers", Box::new(uninvited_nodes::UninvitedNodeCheck::default())),
             ("clock-jumps", Box::new(clock_jumps::ClockJumps::default())),
-            ("frames", Box::new(frames::Frames::default())),
-            ("facts", Box::new(facts::Facts::default())),
-            ("trail", Box::new(trail::Trail::default())),
-            ("answers", Box::new(answers::Answers::default())),
-            ("quiet", Box::new(quiet::Quiet)),
-            ("removals", Box::new(removals::Removals)),
-            ("laws", Box::new(laws::Laws::default())),
-            ("secrets", Box::new(secrets::Secrets::new(plan))),
+            ("frames", Box::new(frames::FrameCheck::default())),
+            ("facts", Box::new(facts::LogEventCheck::default())),
+            ("trail", Box::new(audit::AuditCheck::default())),
+            ("answers", Box::new(answers::ResponseCheck::default())),
+            ("quiet", Box::new(idle_traffic::IdleTrafficCheck)),
+            ("removals", Box::new(removals::TombstoneCheck)),
+            ("laws", Box::new(laws::MergeLawCheck::default())),
+            ("secrets", Box::new(secrets::SecretLeakCheck::new(plan))),
         ];
         let watching = std::array::from_fn(|kind| {
-            let watches = |place: &usize| all[*place].1.watches().holds(kind);
+            let watches = |index: &usize| all[*index].1.watches().contains(kind);
             (0..all.len()).filter(watches).collect()
         });
-        Checks { all, watching, log: Log::default(), stood: false, failure: None }
+        Checks { all, watching, log: CallLog::default(), is_final: false, failure: None }
     }
 
     /// Adds a check after all others.
     pub fn add(&mut self, name: &'static str, check: Box<dyn Check>) {
-        for kind in (0..Kinds::COUNT).filter(|kind| check.watches().holds(*kind)) {
+        for kind in (0..KindSet::COUNT).filter(|kind| check.watches().contains(*kind)) {
             self.watching[kind].push(self.all.len());
         }
         self.all.push((name, check));
@@ -200,17 +204,17 @@ impl Checks {
         }
         match observation {
             // Calls that are answered after the final state was taken are ignored: that state may lack their changes.
-            Observation::Heard { .. } if self.stood => return,
+            Observation::Heard { .. } if self.is_final => return,
             Observation::Heard { call, asked_ms, heard } => {
                 self.log.add(moment, call, heard, *asked_ms);
-                return self.heard(moment);
+                return self.check_last_call(moment);
             }
-            Observation::Booted { disk: Continuity::Broken, .. } => self.log.breaks(moment.node),
+            Observation::Booted { disk: DiskContinuity::Broken, .. } => self.log.record_disk_loss(moment.node),
             _ => {}
         }
-        for place in &self.watching[Kinds::of(observation).place()] {
-            let (check, judge) = &mut self.all[*place];
-            if let Err(what) = judge.see(moment, observation) {
+        for index in &self.watching[KindSet::of(observation).index()] {
+            let (check, invariant) = &mut self.all[*index];
+            if let Err(what) = invariant.see(moment, observation) {
                 let (what, node) = (what.to_string(), Some(moment.node));
                 self.failure = Some(Failure { check, at_ms: moment.at_ms, node, what });
                 return;
@@ -218,10 +222,10 @@ impl Checks {
         }
     }
 
-    fn heard(&mut self, moment: Moment<'_>) {
+    fn check_last_call(&mut self, moment: Moment<'_>) {
         let Some(last) = self.log.calls().next_back() else { return };
-        self.failure = self.all.iter_mut().find_map(|(check, judge)| {
-            let what = judge.heard(moment, last, &self.log).err()?.to_string();
+        self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
+            let what = invariant.heard(moment, last, &self.log).err()?.to_string();
             Some(Failure { check, at_ms: moment.at_ms, node: Some(moment.node), what })
         });
     }
@@ -229,16 +233,16 @@ impl Checks {
     /// Passes a failed call to all checks. Only the first failure is kept.
     pub fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
         if self.failure.is_none() {
-            self.failure = self.all.iter_mut().find_map(|(check, judge)| {
-                let what = judge.rejected(moment, call, why).err()?.to_string();
+            self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
+                let what = invariant.rejected(moment, call, why).err()?.to_string();
                 Some(Failure { check, at_ms: moment.at_ms, node: Some(moment.node), what })
             });
         }
     }
 
-    /// Marks the present state of the nodes as the one that is judged at the end of the run.
-    pub fn stand(&mut self) {
-        self.stood = true;
+    /// Marks the current state of the nodes as the one that the final checks use.
+    pub fn mark_final_state(&mut self) {
+        self.is_final = true;
     }
 
     /// Records a failure that none of these checks found. Only the first failure is kept.
@@ -246,13 +250,13 @@ impl Checks {
         self.failure.get_or_insert(failure);
     }
 
-    /// Lets all checks judge the end of the run.
-    pub fn end(&mut self, end: &End<'_>) {
+    /// Runs all checks on the final state.
+    pub fn end(&mut self, end: &RunEnd<'_>) {
         if self.failure.is_some() {
             return;
         }
-        self.failure = self.all.iter_mut().find_map(|(check, judge)| {
-            let what = judge.end(end, &self.log).err()?.to_string();
+        self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
+            let what = invariant.end(end, &self.log).err()?.to_string();
             Some(Failure { check, at_ms: end.at_ms, node: None, what })
         });
     }
@@ -266,3 +270,11 @@ impl Checks {
         self.failure.as_ref()
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    CallLog as Log, Detectability as Shows, DiskContinuity as Continuity, ForgedChange as Lie, IdleTraffic as Calm,
+    KindSet as Kinds, LinkSecretState as Entrusted, LoggedCall as Logged, MintedToken as Minted, PeerChannel as Way,
+    RunEnd as End, describe_differences as differing, scans_frames as scans,
+};

@@ -1,4 +1,4 @@
-//! What checks see of a run while it goes on. Worlds make these observations.
+//! The events that the simulation modes report to checks during a run.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use symbolon_core::state::{CellId, EntryId, View};
 use symbolon_core::time::Wall;
 
 use crate::model::Batch;
+use crate::modes::{Call, CallResult};
 use crate::plan::Plan;
-use crate::worlds::{Call, Heard};
 
 /// The time and the node of an observation.
 #[derive(Clone, Copy)]
@@ -31,7 +31,7 @@ pub enum Observation<'a> {
     /// A node began an incarnation with what it read from its disk.
     Booted {
         view: &'a Arc<View>,
-        disk: Continuity,
+        disk: DiskContinuity,
     },
     Ended,
     /// The operator replaces the node's database, or asks the node to accept it.
@@ -71,7 +71,7 @@ pub enum Observation<'a> {
     Heard {
         call: &'a Call,
         asked_ms: u64,
-        heard: &'a Heard,
+        heard: &'a CallResult,
     },
     /// A node notifies an app, given by its client id, that a session ended (OpenID Connect Back-Channel Logout). The
     /// logout token has no signature here.
@@ -80,40 +80,41 @@ pub enum Observation<'a> {
         token: &'a str,
     },
     Noted(&'a Fact),
-    Issued(&'a Minted),
+    Issued(&'a MintedToken),
     /// A node answered an introspection by a client that may introspect the token. The node decided on this view.
     Judged {
-        token: &'a Minted,
+        token: &'a MintedToken,
         active: bool,
         view: &'a Arc<View>,
         wall: Wall,
     },
     /// A client introspected a token that it is not allowed to introspect.
     Overheard {
-        token: &'a Minted,
+        token: &'a MintedToken,
         active: bool,
     },
-    /// A forged token was presented to a node. `what` describes what is wrong with it, as in "a token that nobody
-    /// signed".
+    /// A forged token was presented to a node. `what` describes the forgery, and completes the phrase "a token that
+    /// …".
     Forged {
         what: &'static str,
         accepted: bool,
     },
-    /// A hostile member signed a lie for this node, in the frame with this hash. The frame has not arrived yet.
+    /// A Byzantine member signed a forged message for this node, in the frame with this hash. The frame has not
+    /// arrived yet.
     Lied {
         name: u64,
-        lie: &'a Lie,
+        lie: &'a ForgedChange,
     },
     /// This node began as a clone: with the identity of another node, which still runs.
     Cloned,
     /// The link secrets that this node has from now on. They may be unchanged.
-    Entrusted(Entrusted),
-    /// This node accepted a frame or a connection from another node, or from somebody with that node's identity. The
-    /// other side asked for it at `asked_ms`.
+    Entrusted(LinkSecretState),
+    /// This node accepted a frame or a connection from another node, or from an attacker with that node's identity.
+    /// The request was made at `asked_ms`.
     LetIn {
         from: usize,
         asked_ms: u64,
-        way: Way,
+        way: PeerChannel,
     },
     /// Secrets that a node generated. They must never appear in clear text.
     Secrets(&'a [[u8; 32]]),
@@ -121,7 +122,7 @@ pub enum Observation<'a> {
 
 /// Whether a node starts again with the disk that it had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Continuity {
+pub enum DiskContinuity {
     /// The node kept its disk. Writes that were never acknowledged may be missing.
     Kept,
     /// The node's disk is an older copy, or empty.
@@ -143,7 +144,7 @@ pub enum RecoveryStep {
 
 /// A token that was issued.
 #[derive(Clone, Debug)]
-pub struct Minted {
+pub struct MintedToken {
     pub token: String,
     pub name: String,
     pub client: String,
@@ -155,30 +156,30 @@ pub struct Minted {
     pub id: EntryId,
 }
 
-/// A false message of a hostile member.
+/// A forged message from a Byzantine member.
 #[derive(Clone, Debug)]
-pub struct Lie {
-    /// The failure to report if a node accepts the lie, as in "a frame was accepted that claims a change of n1".
+pub struct ForgedChange {
+    /// Describes the forgery for failure messages. It completes the phrase "a frame that …".
     pub what: String,
     pub key: CellId,
     pub dot: Dot,
-    pub shows: Shows,
-    /// The incarnation of the receiver that the lie is addressed to. It has no effect on any other one.
+    pub shows: Detectability,
+    /// The incarnation of the receiver that the forgery targets. It has no effect on any other.
     pub to: Incarnation,
 }
 
 /// Whether a node can detect a hostile member's false message on arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shows {
-    /// Every node can detect the lie on arrival.
+pub enum Detectability {
+    /// Every node can detect the forgery on arrival.
     Always,
-    /// No node can detect the lie from this message alone. Only its later effects reveal it.
+    /// No node can detect the forgery from this message alone. Only its later effects reveal it.
     Never,
 }
 
 /// A node's settings for the shared secret that members prove to each other on the replica link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Entrusted {
+pub struct LinkSecretState {
     /// Whether the node accepts only peers that prove the secret.
     pub requires: bool,
     /// The numbers of the secrets that the node accepts.
@@ -187,7 +188,7 @@ pub struct Entrusted {
 
 /// The channel over which a node accepted a peer or an attacker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum PeerChannel {
     /// The node answered a frame that came over HTTP.
     Http,
     /// The node answered a frame that came over an open link.

@@ -16,8 +16,8 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, Credential, EntryKind, View};
 use symbolon_core::time::Wall;
 
-use super::{Check, Continuity, Kinds, Moment, Observation, RecoveryStep, Result, bail, ensure};
-use crate::plan::{Plan, Verb};
+use super::{Check, DiskContinuity, KindSet, Moment, Observation, RecoveryStep, Result, bail, ensure};
+use crate::plan::{Plan, StepAction};
 
 /// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.
 const REVOCATIONS: [EntryKind; 4] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
@@ -55,11 +55,11 @@ struct Loss {
 }
 
 impl Recovery {
-    fn booted(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: Continuity) {
+    fn booted(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: DiskContinuity) {
         let peers = self.nodes.values().filter_map(|other| other.latest.clone());
         let peers = peers.map(|view| (view.identity.node, view)).collect();
         self.nodes.entry(moment.node).or_default().peers = peers;
-        if disk == Continuity::Broken {
+        if disk == DiskContinuity::Broken {
             self.nodes.values_mut().for_each(|other| drop(other.peers.remove(&view.identity.node)));
         }
         self.track(moment.node, view);
@@ -67,7 +67,7 @@ impl Recovery {
         let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
         let sources = sources.map(|view| view.cells.vector().clone()).collect();
         let node = self.nodes.entry(moment.node).or_default();
-        if disk == Continuity::Broken && moment.plan.is_current(moment.node) {
+        if disk == DiskContinuity::Broken && moment.plan.is_current(moment.node) {
             let is_empty = view.nodes.is_empty();
             let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
             // Restoring a lone node implies accepting its database.
@@ -132,7 +132,7 @@ impl NodeHistory {
         let own = ReplicaId { node: after.identity.node, incarnation: after.identity.incarnation };
         let has_written = after.cells.vector().get(own) > before.cells.vector().get(own);
         // A new machine has no import record, so only its backup shows which users were imported.
-        let is_moved = || plan.steps().any(|step| matches!(&step.verb, Verb::Restore(it) if it.new_machine));
+        let is_moved = || plan.steps().any(|step| matches!(&step.verb, StepAction::Restore(it) if it.new_machine));
         self.known_users.retain(|name| self.loss.is_none() || before.user(name).is_some() || !is_moved());
         for user in &after.config.users {
             if !self.known_users.contains(&user.name) {
@@ -174,18 +174,18 @@ impl NodeHistory {
 
 /// Whether a step of the plan may set this password.
 fn sets(plan: &Plan, password: &str) -> bool {
-    let is_sent = |planned: &str| crate::plan::verb::sent_password(planned) == password;
+    let is_sent = |planned: &str| crate::plan::action::sent_password(planned) == password;
     plan.steps().any(|step| match &step.verb {
-        Verb::AddUser(add) => add.password.as_deref().is_some_and(is_sent),
-        Verb::SetPassword(set) => is_sent(&set.password),
-        Verb::UseLink(used) => is_sent(&used.password),
+        StepAction::AddUser(add) => add.password.as_deref().is_some_and(is_sent),
+        StepAction::SetPassword(set) => is_sent(&set.password),
+        StepAction::UseLink(used) => is_sent(&used.password),
         _ => false,
     })
 }
 
 impl Check for Recovery {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED | Kinds::RECOVERY | Kinds::NOTED
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {

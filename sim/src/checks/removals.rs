@@ -3,27 +3,28 @@
 
 use std::time::Duration;
 
-use super::{Check, End, Log, Result, bail};
+use super::{CallLog, Check, Result, RunEnd, bail};
 use crate::history::names;
 
 /// A removed cell may stay this long past the removal horizon: nodes look for such cells every two seconds, and then
 /// write to the disk.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PURGE_GRACE: Duration = Duration::from_secs(5);
 
-pub(super) struct Removals;
+pub(super) struct TombstoneCheck;
 
-impl Check for Removals {
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
-        let horizon = end.plan.gossip.config().remove_horizon + PATIENCE;
+impl Check for TombstoneCheck {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+        let horizon = end.plan.gossip.config().remove_horizon + PURGE_GRACE;
         // The clocks were read when all nodes agreed. The quiet time has passed since.
-        let since = Duration::from_millis(end.quiet.map_or(0, |calm| calm.span_ms));
-        for standing in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
-            let left = standing.latest.cells.iter().find(|(_, cell)| {
-                !cell.is_live() && cell.touched().wall().after(horizon) < standing.wall.after(since)
-            });
+        let since = Duration::from_millis(end.quiet.map_or(0, |idle| idle.span_ms));
+        for state in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
+            let left =
+                state.latest.cells.iter().find(|(_, cell)| {
+                    !cell.is_live() && cell.touched().wall().after(horizon) < state.wall.after(since)
+                });
             if let Some((key, cell)) = left {
-                let (here, key) = (end.name(standing.node), names::cell(key));
-                let for_ms = standing.wall.after(since).distance(cell.touched().wall()).as_millis();
+                let (here, key) = (end.name(state.node), names::cell(key));
+                let for_ms = state.wall.after(since).distance(cell.touched().wall()).as_millis();
                 bail!("{here} still stores the tombstone for {key}, which was removed {for_ms} ms ago");
             }
         }

@@ -1,28 +1,30 @@
 //! Setting a password by a link ends everything that the user had open before: other links, sessions, and the refresh
 //! tokens of apps.
 
-use super::{Check, End, FinalState, Log, Logged, Result, bail};
-use crate::worlds::{Call, Heard, refreshing};
+use super::{CallLog, Check, FinalState, LoggedCall, Result, RunEnd, bail};
+use crate::modes::{Call, CallResult, refresh_form};
 
-pub(super) struct Resets;
+pub(super) struct PasswordResetCheck;
 
 /// A link, a session or a refresh token of a user.
-struct UserHolding<'a> {
+struct UserCredential<'a> {
     user: &'a str,
     what: String,
     /// Whether a node still accepts this link, session or refresh token.
-    is_taken: Box<dyn Fn(&FinalState<'_>) -> bool + 'a>,
+    is_accepted: Box<dyn Fn(&FinalState<'_>) -> bool + 'a>,
 }
 
-impl Check for Resets {
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+impl Check for PasswordResetCheck {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         for logged in log.calls() {
-            let Some(UserHolding { user, what, is_taken }) = opened(log, logged) else { continue };
-            let ends = |later: &&Logged| {
+            let Some(UserCredential { user, what, is_accepted }) = created_credential(log, logged) else { continue };
+            let ends = |later: &&LoggedCall| {
                 later.used_link().is_some_and(|link| link.user == user) && logged.at_ms < later.asked_ms
             };
-            let Some(reset) = log.calls().find(ends).filter(|reset| log.is_known(end, reset.node)) else { continue };
-            if let Some(here) = end.find(is_taken) {
+            let Some(reset) = log.calls().find(ends).filter(|reset| log.is_replicated(end, reset.node)) else {
+                continue;
+            };
+            if let Some(here) = end.find(is_accepted) {
                 let (there, at_ms) = (end.name(reset.node), logged.at_ms);
                 bail!(
                     "user {user} set a password with a link on {there}, but {here} still accepts \
@@ -35,21 +37,21 @@ impl Check for Resets {
 }
 
 /// The link, session or refresh token that a call created for a user, if any.
-fn opened<'a>(log: &'a Log, logged: &'a Logged) -> Option<UserHolding<'a>> {
+fn created_credential<'a>(log: &'a CallLog, logged: &'a LoggedCall) -> Option<UserCredential<'a>> {
     Some(match (&logged.call, &logged.heard) {
-        (call, Heard::Session(session)) => UserHolding {
+        (call, CallResult::Session(session)) => UserCredential {
             user: call.signs_in()?,
             what: "a session".into(),
-            is_taken: Box::new(|on| on.opens(session)),
+            is_accepted: Box::new(|on| on.accepts_session(session)),
         },
-        (_, Heard::Link(link)) => {
+        (_, CallResult::Link(link)) => {
             let what = format!("link {}", link.name);
-            UserHolding { user: &link.user, what, is_taken: Box::new(|on| on.sets_password_by(link)) }
+            UserCredential { user: &link.user, what, is_accepted: Box::new(|on| on.sets_password_by(link)) }
         }
-        (Call::Redeem { client, code }, Heard::Tokens { refresh: Some(token), .. }) => {
+        (Call::Redeem { client, code }, CallResult::Tokens { refresh: Some(token), .. }) => {
             let user = log.user(log.code(code)?.session)?;
-            let is_taken = Box::new(|on: &FinalState<'_>| on.gives_tokens(client, refreshing(token)));
-            UserHolding { user, what: "a refresh token".into(), is_taken }
+            let is_accepted = Box::new(|on: &FinalState<'_>| on.gives_tokens(client, refresh_form(token)));
+            UserCredential { user, what: "a refresh token".into(), is_accepted }
         }
         _ => return None,
     })

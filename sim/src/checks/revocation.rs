@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::oauth::{Proof, verify};
+use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::state::{EntryId, EntryKind};
 
-use super::{Check, Continuity, End, Kinds, Log, Moment, Observation, Result, bail};
-use crate::plan::{Start, Verb};
-use crate::worlds::Call;
+use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail};
+use crate::modes::Call;
+use crate::plan::{Start, StepAction};
 
 #[derive(Default)]
 pub(super) struct Revocation {
@@ -17,8 +17,8 @@ pub(super) struct Revocation {
 }
 
 impl Check for Revocation {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED | Kinds::JUDGED
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::JUDGED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -27,7 +27,7 @@ impl Check for Revocation {
             Observation::Published { before, after, .. } if before.entries.len() != after.entries.len() => {
                 known.extend(after.entries.iter().map(|(_, id, _)| *id));
             }
-            Observation::Booted { disk: Continuity::Broken, .. } => known.clear(),
+            Observation::Booted { disk: DiskContinuity::Broken, .. } => known.clear(),
             Observation::Judged { token, active: true, .. } if known.contains(&token.id) => {
                 bail!("token {} was revoked on this node, but is valid again", token.name);
             }
@@ -36,7 +36,7 @@ impl Check for Revocation {
         Ok(())
     }
 
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         if end.converged_ms.is_none() {
             return Ok(());
         }
@@ -53,21 +53,23 @@ impl Check for Revocation {
                 }
             }
         }
-        acknowledged_ones_hold(end, log)
+        check_acknowledged(end, log)
     }
 }
 
-fn acknowledged_ones_hold(end: &End<'_>, log: &Log) -> Result<()> {
+fn check_acknowledged(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
     // A node rightly stores no revocation if the token has expired by its clock, or if no member has its signing key.
-    let has_wrong_clocks = end.plan.steps().any(|step| matches!(step.verb, Verb::StepClock(_) | Verb::BootClock(_)));
-    if has_wrong_clocks || !log.is_whole() || end.plan.start != Start::Acquainted {
+    let has_wrong_clocks =
+        end.plan.steps().any(|step| matches!(step.verb, StepAction::StepClock(_) | StepAction::BootClock(_)));
+    if has_wrong_clocks || !log.no_disk_lost() || end.plan.start != Start::Acquainted {
         return Ok(());
     }
-    for logged in log.calls().filter(|logged| log.is_known(end, logged.node)) {
+    for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
         let Call::Revoke(value) = &logged.call else { continue };
         let Some(token) = end.tokens.iter().find(|token| token.token == *value) else { continue };
         let drift = end.plan.gossip.config().max_clock_drift;
-        if let Some(here) = end.find(|one| verify(one.view, value, one.wall.after(drift), &Proof::default()).is_ok())
+        if let Some(here) =
+            end.find(|one| verify(one.view, value, one.wall.after(drift), &SignatureCache::default()).is_ok())
         {
             bail!(
                 "{} confirmed the revocation of token {}, but {here} accepts the token",

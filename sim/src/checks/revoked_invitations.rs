@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use symbolon_core::state::{EntryId, EntryKind, Statement};
 
-use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, ensure};
-use crate::worlds::Call;
+use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, ensure};
+use crate::modes::Call;
 
 #[derive(Default)]
 pub(super) struct RevokedInvitations {
@@ -15,8 +15,8 @@ pub(super) struct RevokedInvitations {
 }
 
 impl Check for RevokedInvitations {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -35,10 +35,11 @@ impl Check for RevokedInvitations {
         Ok(())
     }
 
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let Call::Join { name, invitation, .. } = &last.call else { return Ok(()) };
-        let revokes = |logged: &&Logged| matches!(&logged.call, Call::RevokeNodeInvitation(id) if id == invitation);
-        let acknowledged_ms = log.kept_by(last.node).filter(revokes).map(|logged| logged.at_ms);
+        let revokes =
+            |logged: &&LoggedCall| matches!(&logged.call, Call::RevokeNodeInvitation(id) if id == invitation);
+        let acknowledged_ms = log.durable_on(last.node).filter(revokes).map(|logged| logged.at_ms);
         let published_ms = self.published_ms.get(&(last.node, invitation.clone())).copied();
         ensure!(
             acknowledged_ms.chain(published_ms).all(|known_ms| known_ms >= last.asked_ms),

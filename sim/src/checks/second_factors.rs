@@ -1,28 +1,28 @@
 //! If an account has a second factor, a link alone is not enough to set its password.
 
-use super::{Check, End, Log, Logged, Moment, Result, bail};
-use crate::plan::{Plan, Verb};
-use crate::worlds::{Call, Heard, PasswordLinkCall};
+use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
+use crate::modes::{Call, CallResult, PasswordLinkCall};
+use crate::plan::{Plan, StepAction};
 
 pub(super) struct SecondFactors;
 
 impl Check for SecondFactors {
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let Call::PasswordLink(PasswordLinkCall::Use { link, code: None, .. }) = &last.call else { return Ok(()) };
         let (name, user) = (&link.name, &link.user);
-        match set_up(moment.plan, log, user) {
-            Some(set) if set.node == moment.node && set.at_ms < last.asked_ms && log.is_whole() => {
+        match enrollment(moment.plan, log, user) {
+            Some(set) if set.node == moment.node && set.at_ms < last.asked_ms && log.no_disk_lost() => {
                 bail!("link {name} set the password of user {user} without their second factor")
             }
             _ => Ok(()),
         }
     }
 
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         for logged in log.calls() {
-            let Heard::Link(link) = &logged.heard else { continue };
+            let CallResult::Link(link) = &logged.heard else { continue };
             let (name, user) = (&link.name, &link.user);
-            let has_factor = set_up(end.plan, log, user).is_some_and(|set| log.is_known(end, set.node));
+            let has_factor = enrollment(end.plan, log, user).is_some_and(|set| log.is_replicated(end, set.node));
             if let Some(here) = end.find(|one| has_factor && one.sets_password_by(link)) {
                 bail!("user {user} has a second factor, but {here} does not require it for link {name}");
             }
@@ -31,11 +31,12 @@ impl Check for SecondFactors {
     }
 }
 
-/// The call by which somebody set up their second factor. `None` if the login name belongs to several people in this
-/// plan, because another person with the same name would have no second factor.
-fn set_up<'a>(plan: &Plan, log: &'a Log, name: &str) -> Option<&'a Logged> {
-    let added = plan.steps().filter(|step| matches!(&step.verb, Verb::AddUser(add) if add.user == name)).count();
-    let is_deleted = |verb: &Verb| matches!(verb, Verb::DeleteUser(delete) if delete.user == name);
+/// The call that enrolled this user's second factor. Returns `None` if the plan may reuse the login name, because a
+/// later user with that name would have no second factor.
+fn enrollment<'a>(plan: &Plan, log: &'a CallLog, name: &str) -> Option<&'a LoggedCall> {
+    let added =
+        plan.steps().filter(|step| matches!(&step.verb, StepAction::AddUser(add) if add.user == name)).count();
+    let is_deleted = |verb: &StepAction| matches!(verb, StepAction::DeleteUser(delete) if delete.user == name);
     if added > 1 || plan.steps().any(|step| is_deleted(&step.verb)) {
         return None;
     }

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use symbolon_core::state::{KeyStage, PublishedKey, View};
 use symbolon_core::time::Wall;
 
-use super::{Check, Continuity, End, Kinds, Log, Moment, Observation, Result, bail, ensure};
+use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail, ensure};
 use crate::history::names;
 
 type Kid = Arc<str>;
 
 #[derive(Default)]
-pub(super) struct Stages {
+pub(super) struct KeyLifecycleCheck {
     /// For each node, the history of its own signing keys.
     own: BTreeMap<usize, BTreeMap<Kid, KeyHistory>>,
     /// For each node, the keys of others that it has seen retired.
     retired: BTreeMap<usize, BTreeSet<Kid>>,
-    broken: BTreeSet<usize>,
+    lost_disks: BTreeSet<usize>,
     /// Keys that came back with a restored disk. A peer may report at any time that such a key is already retired. Its
     /// successor then has to sign before caches had time to fetch it.
     restored: BTreeSet<Kid>,
@@ -39,26 +39,26 @@ struct KeyHistory {
 enum KeyPhase {
     Upcoming,
     Active,
-    Over,
+    Retired,
 }
 
 fn stage(key: &PublishedKey) -> KeyPhase {
     match key.stage {
         KeyStage::Upcoming => KeyPhase::Upcoming,
         KeyStage::Active => KeyPhase::Active,
-        KeyStage::Retiring(_) => KeyPhase::Over,
+        KeyStage::Retiring(_) => KeyPhase::Retired,
     }
 }
 
-impl Stages {
-    fn own_record(&mut self, moment: Moment<'_>, view: &View, wall: Wall) -> Result<()> {
+impl KeyLifecycleCheck {
+    fn check_own_keys(&mut self, moment: Moment<'_>, view: &View, wall: Wall) -> Result<()> {
         let Some(own) = view.nodes.get(&view.identity.node) else { return Ok(()) };
         let known = self.own.entry(moment.node).or_default();
         let signed = |kid: &Kid| {
-            let was_active = known.get(kid).is_some_and(|incarnation| incarnation.stage == KeyPhase::Active);
+            let was_active = known.get(kid).is_some_and(|history| history.stage == KeyPhase::Active);
             was_active && !self.restored.contains(kid)
         };
-        let takes_over = own.token_keys.iter().any(|key| stage(key) == KeyPhase::Over && signed(&key.kid));
+        let takes_over = own.token_keys.iter().any(|key| stage(key) == KeyPhase::Retired && signed(&key.kid));
         let tokens = moment.plan.tokens.config();
         for key in &own.token_keys {
             let new = KeyHistory { stage: KeyPhase::Upcoming, since_ms: moment.at_ms, until: None };
@@ -83,36 +83,36 @@ impl Stages {
             known.insert(key.kid.clone(), KeyHistory { stage: now, until, ..before });
         }
         let names = |kid: &Kid| own.token_keys.iter().any(|key| key.kid == *kid);
-        for (kid, incarnation) in known.iter_mut().filter(|(kid, _)| !names(kid)) {
-            let needed = incarnation.stage == KeyPhase::Active || incarnation.until.is_some_and(|until| until > wall);
-            if needed && !view.key_is_withdrawn(kid) && !self.broken.contains(&moment.node) {
+        for (kid, history) in known.iter_mut().filter(|(kid, _)| !names(kid)) {
+            let needed = history.stage == KeyPhase::Active || history.until.is_some_and(|until| until > wall);
+            if needed && !view.key_is_withdrawn(kid) && !self.lost_disks.contains(&moment.node) {
                 bail!("key {} was removed before its last token expired", kid);
             }
-            (incarnation.stage, incarnation.until) = (KeyPhase::Over, None);
+            (history.stage, history.until) = (KeyPhase::Retired, None);
         }
         Ok(())
     }
 
-    fn others(&mut self, moment: Moment<'_>, view: &View) {
+    fn record_retired_keys(&mut self, moment: Moment<'_>, view: &View) {
         let seen = self.retired.entry(moment.node).or_default();
         for record in view.nodes.values().filter(|record| record.node != view.identity.node) {
-            let over = record.token_keys.iter().filter(|key| stage(key) == KeyPhase::Over);
-            seen.extend(over.map(|key| key.kid.clone()));
+            let retired = record.token_keys.iter().filter(|key| stage(key) == KeyPhase::Retired);
+            seen.extend(retired.map(|key| key.kid.clone()));
         }
     }
 }
 
-impl Check for Stages {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED
+impl Check for KeyLifecycleCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Booted { view, disk: Continuity::Broken } => {
+            Observation::Booted { view, disk: DiskContinuity::Broken } => {
                 let own = view.nodes.get(&view.identity.node).into_iter().flat_map(|record| &record.token_keys);
                 self.restored.extend(own.map(|key| key.kid.clone()));
-                self.broken.insert(moment.node);
+                self.lost_disks.insert(moment.node);
                 self.own.remove(&moment.node);
                 self.retired.remove(&moment.node);
             }
@@ -120,19 +120,19 @@ impl Check for Stages {
                 if before.nodes.ptr_eq(&after.nodes) {
                     return Ok(());
                 }
-                self.others(moment, after);
-                return self.own_record(moment, after, *wall);
+                self.record_retired_keys(moment, after);
+                return self.check_own_keys(moment, after, *wall);
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         for one in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
             let Some(signer) = one.latest.signer.as_ref().map(|signer| &signer.kid) else { continue };
             let saw_retired = |other: usize| self.retired.get(&other).is_some_and(|retired| retired.contains(signer));
-            if let Some(other) = end.find(|other| !self.broken.contains(&other.node) && saw_retired(other.node)) {
+            if let Some(other) = end.find(|other| !self.lost_disks.contains(&other.node) && saw_retired(other.node)) {
                 bail!("{} signs with key {signer}, which {other} knows to be retired", end.name(one.node));
             }
         }

@@ -1,11 +1,12 @@
-//! Every token has an id of its own, is never accepted after it has expired, and is judged alike by nodes that agree.
+//! Checks that every token has a unique ID, is never accepted after it has expired, and gets the same validation
+//! result on all converged nodes.
 
 use std::collections::BTreeSet;
 
-use symbolon_core::oauth::{Presented, Proof};
+use symbolon_core::oauth::{PresentedToken, SignatureCache};
 use symbolon_core::state::{EntryId, View, status};
 
-use super::{Check, End, Kinds, Log, Moment, Observation, Result, bail, verdicts};
+use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, bail, verdicts};
 
 #[derive(Default)]
 pub(super) struct TokenValidity {
@@ -13,8 +14,8 @@ pub(super) struct TokenValidity {
 }
 
 impl Check for TokenValidity {
-    fn watches(&self) -> Kinds {
-        Kinds::ISSUED | Kinds::JUDGED
+    fn watches(&self) -> KindSet {
+        KindSet::ISSUED | KindSet::JUDGED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -32,19 +33,22 @@ impl Check for TokenValidity {
         }
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         let Some(first) = end.nodes.first().filter(|_| end.converged_ms.is_some()) else { return Ok(()) };
         for token in end.tokens {
-            let read = Presented::read(&token.token).ok();
-            let proof = Proof::default();
-            let good = |view: &View| read.as_ref().is_some_and(|read| read.judge(view, first.wall, &proof).is_ok());
-            let expected = good(first.view);
-            let other = end.nodes.iter().find(|other| good(other.view) != expected);
+            let read = PresentedToken::read(&token.token).ok();
+            let proof = SignatureCache::default();
+            // All nodes are evaluated with the same clock reading, so that only their states can cause a difference.
+            let is_valid =
+                |view: &View| read.as_ref().is_some_and(|read| read.judge(view, first.wall, &proof).is_ok());
+            let expected = is_valid(first.view);
+            let other = end.nodes.iter().find(|other| is_valid(other.view) != expected);
             if let Some(other) = other {
-                let (well, ill) = if expected { (first, other) } else { (other, first) };
+                let (accepting, rejecting) = if expected { (first, other) } else { (other, first) };
                 let (name, issuer) = (&token.name, end.name(token.issuer));
-                let (there, here) = (end.name(well.node), end.name(ill.node));
-                let why = verdicts::flaw(ill.view, token, first.wall).unwrap_or("there is no reason to reject it");
+                let (there, here) = (end.name(accepting.node), end.name(rejecting.node));
+                let why = verdicts::rejection_reason(rejecting.view, token, first.wall)
+                    .unwrap_or("there is no reason to reject it");
                 bail!("token {name} from {issuer} is accepted on {there} but rejected on {here}, where {why}");
             }
         }

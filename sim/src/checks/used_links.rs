@@ -1,21 +1,21 @@
 //! A password link works once: no node that has learned of its use lets it set another password.
 
-use super::{Check, End, Log, Logged, Moment, Result, bail};
+use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
 
 pub(super) struct UsedLinks;
 
 impl Check for UsedLinks {
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
-        let Some(link) = last.used_link().filter(|_| log.is_whole()) else { return Ok(()) };
-        let is_same = |logged: &Logged| logged.used_link().is_some_and(|used| used.value == link.value);
-        let mut known = log.kept_by(moment.node).filter(|logged| logged.at_ms < last.asked_ms);
-        known.find(|logged| is_same(logged)).map_or(Ok(()), |Logged { at_ms, .. }| {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
+        let Some(link) = last.used_link().filter(|_| log.no_disk_lost()) else { return Ok(()) };
+        let is_same = |logged: &LoggedCall| logged.used_link().is_some_and(|used| used.value == link.value);
+        let mut known = log.durable_on(moment.node).filter(|logged| logged.at_ms < last.asked_ms);
+        known.find(|logged| is_same(logged)).map_or(Ok(()), |LoggedCall { at_ms, .. }| {
             bail!("link {} set a password on this node at {at_ms} ms, and was accepted again", link.name)
         })
     }
 
-    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
-        for logged in log.calls().filter(|logged| log.is_known(end, logged.node)) {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
+        for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
             let Some(link) = logged.used_link() else { continue };
             if let Some(here) = end.find(|one| one.sets_password_by(link)) {
                 let (name, there, at_ms) = (&link.name, end.name(logged.node), logged.at_ms);

@@ -4,16 +4,16 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
-use symbolon_core::state::{KeyStage, KnownCutoffs, Names, Subject, View, status};
+use symbolon_core::state::{CutoffSubject, CutoffVector, KeyStage, KnownCutoffs, View, status};
 use symbolon_core::time::Wall;
 
-use super::{Check, Kinds, Minted, Moment, Observation, Result, bail};
+use super::{Check, KindSet, MintedToken, Moment, Observation, Result, bail};
 
-pub(super) struct Verdicts;
+pub(super) struct TokenVerdictCheck;
 
-impl Check for Verdicts {
-    fn watches(&self) -> Kinds {
-        Kinds::JUDGED | Kinds::OVERHEARD | Kinds::FORGED
+impl Check for TokenVerdictCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::JUDGED | KindSet::OVERHEARD | KindSet::FORGED
     }
 
     fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -21,12 +21,14 @@ impl Check for Verdicts {
             Observation::Judged { token, view, .. } if is_missing_changes(view) => {
                 bail!("token {} was validated by a node that knows that it is missing changes", token.name)
             }
-            Observation::Judged { token, active, view, wall } => match (flaw(view, token, *wall), *active) {
-                (None, true) | (Some(_), false) => Ok(()),
-                (None, false) if is_issued_during_revocation(view, token) => Ok(()),
-                (None, false) => bail!("token {} is rejected, although it is valid", token.name),
-                (Some(flaw), true) => bail!("token {} is accepted, although {flaw}", token.name),
-            },
+            Observation::Judged { token, active, view, wall } => {
+                match (rejection_reason(view, token, *wall), *active) {
+                    (None, true) | (Some(_), false) => Ok(()),
+                    (None, false) if is_issued_during_revocation(view, token) => Ok(()),
+                    (None, false) => bail!("token {} is rejected, although it is valid", token.name),
+                    (Some(reason), true) => bail!("token {} is accepted, although {reason}", token.name),
+                }
+            }
             Observation::Overheard { token, active: true } => {
                 bail!("introspection reports token {} as active to a client that may not inspect it", token.name)
             }
@@ -45,29 +47,33 @@ pub(crate) fn is_missing_changes(view: &View) -> bool {
         })
 }
 
-/// The reason why a node has to refuse a token that a member issued. `None` if nothing speaks against the token.
-pub(super) fn flaw(view: &View, token: &Minted, wall: Wall) -> Option<&'static str> {
-    let over = |instant: Wall| instant <= wall || instant <= view.entries.mark();
+/// The reason why a node must reject a token that a member issued, or `None` if the token is valid.
+pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> Option<&'static str> {
+    let has_passed = |instant: Wall| instant <= wall || instant <= view.entries.mark();
     let ahead = wall.after(view.config.gossip.max_clock_drift);
     let claims = claims(&token.token);
     let key = view.token_keys.get(&token.kid);
-    let retired = key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(until) if over(until)));
-    let flaws = [
-        (over(token.expires), "it has expired"),
-        (claims.as_ref().and_then(issued).is_none_or(|issued| issued > ahead), "its issue time is in the future"),
+    let retired =
+        key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(until) if has_passed(until)));
+    let reasons = [
+        (has_passed(token.expires), "it has expired"),
+        (claims.as_ref().and_then(issued_at).is_none_or(|issued| issued > ahead), "its issue time is in the future"),
         (view.key_is_withdrawn(&token.kid), "its signing key was revoked"),
         (key.is_none(), "its signing key is unknown"),
         (retired, "its signing key has expired"),
         (view.entries.contains(&token.id), "it was revoked"),
-        (claims.is_none_or(|claims| is_cut(view, &claims, &token.client)), "all tokens of its client were revoked"),
+        (
+            claims.is_none_or(|claims| is_revoked_by_cutoff(view, &claims, &token.client)),
+            "all tokens of its client were revoked",
+        ),
         (view.is_denied(status::CLIENTS, &token.client), "its client was deleted"),
     ];
-    flaws.into_iter().find(|(holds, _)| *holds).map(|(_, flaw)| flaw)
+    reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
 }
 
 /// Whether the issuer had a cutoff without the rest of its change, which revokes the token when it arrives. The `cut`
 /// claim then has a name that belongs to no node.
-fn is_issued_during_revocation(view: &View, token: &Minted) -> bool {
+fn is_issued_during_revocation(view: &View, token: &MintedToken) -> bool {
     let known =
         claims(&token.token).and_then(|claims| KnownCutoffs::parse(claims["cut"].as_str()?)).unwrap_or_default();
     known.0.iter().flat_map(|names| names.0.iter()).any(|(author, _)| !view.nodes.contains_key(&author.node))
@@ -77,17 +83,17 @@ fn claims(token: &str) -> Option<Value> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
 }
 
-fn issued(claims: &Value) -> Option<Wall> {
+fn issued_at(claims: &Value) -> Option<Wall> {
     claims.get("iat")?.as_u64().map(Wall::from_seconds)
 }
 
 /// Whether all tokens of this client, or of everybody, were revoked after this token was issued. The view then holds a
 /// cutoff that the token's `cut` claim does not list.
-fn is_cut(view: &View, claims: &Value, client: &str) -> bool {
+fn is_revoked_by_cutoff(view: &View, claims: &Value, client: &str) -> bool {
     let known = claims["cut"].as_str().and_then(KnownCutoffs::parse).unwrap_or_default();
-    [Subject::Everybody, Subject::Client(client)].into_iter().enumerate().any(|(place, subject)| {
-        let here = view.entries.get(&subject.entry()).and_then(Names::read).unwrap_or_default();
-        let is_known = |(replica, number)| known.0.get(place).is_some_and(|names| names.0.get(replica) >= number);
+    [CutoffSubject::Everybody, CutoffSubject::Client(client)].into_iter().enumerate().any(|(index, subject)| {
+        let here = view.entries.get(&subject.entry()).and_then(CutoffVector::read).unwrap_or_default();
+        let is_known = |(replica, number)| known.0.get(index).is_some_and(|names| names.0.get(replica) >= number);
         !here.0.iter().all(is_known)
     })
 }

@@ -1,49 +1,51 @@
-//! The record of a node names every wrapping key that the node holds. From the records, peers know whom to ask for a
-//! key, and which key all nodes hold, so that they can encrypt with it.
+//! Checks that a node's record lists every wrapping key that the node has. Peers use the records to find where to
+//! fetch a key, and which key all nodes have and can therefore be used for encryption.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use symbolon_core::replica::Fact;
 
-use super::{Check, End, Kinds, Log, Moment, Observation, Result, bail};
+use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, bail};
 
 /// A node may hold a wrapping key for this long before its record lists the key. Keys that arrive together are added in
 /// one update, which then has to be written to the disk.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANNOUNCE_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub(super) struct WrappingKeys {
+pub(super) struct WrappingKeyCheck {
     /// When each node last got a wrapping key.
-    came: BTreeMap<usize, u64>,
+    last_received_ms: BTreeMap<usize, u64>,
 }
 
-impl Check for WrappingKeys {
-    fn watches(&self) -> Kinds {
-        Kinds::NOTED
+impl Check for WrappingKeyCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::NOTED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Noted(Fact::WrappingKey { .. }) = observation {
-            self.came.insert(moment.node, moment.at_ms);
+            self.last_received_ms.insert(moment.node, moment.at_ms);
         }
         Ok(())
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
-        let settled = |came: &u64| Duration::from_millis(end.at_ms.saturating_sub(*came)) >= PATIENCE;
-        for standing in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
-            if !self.came.get(&standing.node).is_none_or(settled) {
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+        let settled =
+            |received_ms: &u64| Duration::from_millis(end.at_ms.saturating_sub(*received_ms)) >= ANNOUNCE_GRACE;
+        for state in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
+            if !self.last_received_ms.get(&state.node).is_none_or(settled) {
                 continue;
             }
-            let view = standing.latest;
-            let named = view.nodes.get(&view.identity.node).map(|own| &own.wrapping);
-            let unnamed = view.wrapping.keys.iter().find(|key| named.is_none_or(|named| !named.contains(&key.id)));
-            if let Some(key) = unnamed {
-                let made = key.created.distance(standing.wall).as_millis();
+            let view = state.latest;
+            let listed = view.nodes.get(&view.identity.node).map(|own| &own.wrapping);
+            let unlisted =
+                view.wrapping.keys.iter().find(|key| listed.is_none_or(|listed| !listed.contains(&key.id)));
+            if let Some(key) = unlisted {
+                let age_ms = key.created.distance(state.wall).as_millis();
                 bail!(
-                    "{} has a wrapping key that was created {made} ms ago, but its record does not list the key",
-                    end.name(standing.node)
+                    "{} has a wrapping key that was created {age_ms} ms ago, but its record does not list the key",
+                    end.name(state.node)
                 );
             }
         }

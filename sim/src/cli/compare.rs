@@ -1,5 +1,5 @@
-//! `symbolon-sim compare`: runs plans in core mode and in the whole one, and compares the final states. The plans have no
-//! conflicting changes, so the order in which messages arrive must make no difference.
+//! `symbolon-sim compare`: runs plans in core mode and in turmoil mode, and compares the final states. The plans
+//! contain no conflicting changes, so the order in which messages arrive must not matter.
 
 use std::io::Write as _;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,13 +7,13 @@ use std::time::Instant;
 
 use anyhow::Result;
 use clap::Args;
-use symbolon_engine::fleet::{Seeds, named};
+use symbolon_engine::seed_runner::{Seeds, resolve_names};
 
-use super::Ended;
-use crate::plan::draw_orderly;
+use super::CommandStatus;
+use crate::modes::{core_mode, turmoil_mode};
+use crate::plan::generate_race_free;
 use crate::report::out;
-use crate::simulation::World;
-use crate::worlds::{core_mode, turmoil_mode};
+use crate::simulation::SimulationMode;
 
 /// The seeds to compare.
 #[derive(Args)]
@@ -29,7 +29,7 @@ pub struct Compare {
     plan: bool,
 }
 
-pub(super) fn compare(arguments: &Compare) -> Result<Ended> {
+pub(super) fn compare(arguments: &Compare) -> Result<CommandStatus> {
     let begin = Instant::now();
     let next = AtomicU64::new(arguments.seeds.first);
     let work = || {
@@ -43,11 +43,11 @@ pub(super) fn compare(arguments: &Compare) -> Result<Ended> {
     });
     differing.sort();
     let mut out = out();
-    for (seed, tale) in &differing {
-        writeln!(out, "seed {seed}: {tale}")?;
+    for (seed, description) in &differing {
+        writeln!(out, "seed {seed}: {description}")?;
     }
     if let Some((seed, _)) = differing.first().filter(|_| arguments.plan) {
-        writeln!(out, "\n{}", draw_orderly(*seed).to_toml())?;
+        writeln!(out, "\n{}", generate_race_free(*seed).to_toml())?;
     }
     let count = arguments.seeds.count();
     let same = count - differing.len() as u64;
@@ -56,24 +56,28 @@ pub(super) fn compare(arguments: &Compare) -> Result<Ended> {
         "{same} of {count} plans reached the same state in core and turmoil mode, {:.1} s",
         begin.elapsed().as_secs_f32()
     )?;
-    Ok(if differing.is_empty() { Ended::Well } else { Ended::Badly })
+    Ok(if differing.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
 }
 
-/// Describes how the final states of the two worlds differ, or how the run of one of them failed; `None` if they are equal.
+/// Describes how the final states in the two modes differ, or how one of the runs failed. Returns `None` if they are
+/// equal.
 fn difference(seed: u64) -> Option<String> {
-    let plan = draw_orderly(seed);
-    let (verdict, quick) = core_mode::sense(&plan);
+    let plan = generate_race_free(seed);
+    let (verdict, in_core) = core_mode::run_with_outcome(&plan);
     if let Some(failure) = verdict.failure {
-        return Some(format!("core mode: {}", named(&World::Quick.with(None), &plan, failure).sentence(&plan.nodes)));
+        return Some(format!(
+            "core mode: {}",
+            resolve_names(&SimulationMode::Quick.with(None), &plan, failure).sentence(&plan.nodes)
+        ));
     }
-    let turmoil_mode::Outcome { verdict, sense: whole, .. } = turmoil_mode::run(&plan);
+    let turmoil_mode::Outcome { verdict, sense: in_turmoil, .. } = turmoil_mode::run(&plan);
     if let Some(failure) = verdict.failure {
         return Some(format!(
             "turmoil mode: {}",
-            named(&World::Whole.with(None), &plan, failure).sentence(&plan.nodes)
+            resolve_names(&SimulationMode::Whole.with(None), &plan, failure).sentence(&plan.nodes)
         ));
     }
-    quick
-        .difference(&whole)
+    in_core
+        .difference(&in_turmoil)
         .map(|difference| format!("core mode (first) and turmoil mode (second) differ: {difference}"))
 }

@@ -5,12 +5,12 @@ use std::io::Write as _;
 use anyhow::Result;
 use clap::Args;
 use symbolon_engine::World as _;
-use symbolon_engine::fleet::Seeds;
+use symbolon_engine::seed_runner::Seeds;
 
-use super::Ended;
+use super::CommandStatus;
+use crate::modes::{core_mode, turmoil_mode};
 use crate::report::{CoverageReport, out};
-use crate::simulation::{Simulation, World};
-use crate::worlds::{core_mode, turmoil_mode};
+use crate::simulation::{Simulation, SimulationMode};
 
 #[derive(Args)]
 pub struct CoverageOptions {
@@ -22,17 +22,17 @@ pub struct CoverageOptions {
     json: bool,
 }
 
-pub(super) fn coverage(options: &CoverageOptions, simulation: &Simulation) -> Result<Ended> {
-    let mut report = CoverageReport::new(simulation.world == World::Whole);
+pub(super) fn coverage(options: &CoverageOptions, simulation: &Simulation) -> Result<CommandStatus> {
+    let mut report = CoverageReport::new(simulation.world == SimulationMode::Whole);
     for plan in (options.seeds.first..options.seeds.end).map(|seed| simulation.draw(seed)) {
         report.add(&match simulation.world {
-            World::Quick => core_mode::run_planted(&plan, simulation.planted),
-            World::Whole => turmoil_mode::run_planted(&plan, simulation.planted).verdict,
+            SimulationMode::Quick => core_mode::run_with_mutant(&plan, simulation.planted),
+            SimulationMode::Whole => turmoil_mode::run_with_mutant(&plan, simulation.planted).verdict,
         });
     }
     match options.json {
         true => writeln!(out(), "{}", serde_json::to_string(&report)?)?,
         false => write!(out(), "{} mode: {report}", simulation.world.mode())?,
     }
-    Ok(if report.failed_seeds.is_empty() { Ended::Well } else { Ended::Badly })
+    Ok(if report.failed_seeds.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
 }

@@ -1,8 +1,8 @@
-//! The command line of the testbed: it reads the arguments, calls the command and sets the exit code. It runs no plan itself.
+//! The simulator's command line: parses the arguments, runs the command and sets the exit code.
 //!
-//! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, 3 if a
-//! failure did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the
-//! reader of the output closes it early, as `head` does, the command ends with 0 and prints no error.
+//! Exit codes: 0 if all checks passed, 1 if one failed, 2 if the arguments or the plan were invalid, 3 if a failure
+//! did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader
+//! closes the output early, as `head` does, the command exits with 0 and prints no error.
 
 mod compare;
 mod coverage;
@@ -15,59 +15,59 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
-pub use symbolon_engine::cli::Ended;
+pub use symbolon_engine::cli::CommandStatus;
 use symbolon_engine::cli::{
     Determinism, Explain, ExportHistory, Fuzz, Merge, Replay, Search, Shrink, Steps, Timeline, Traces, exit,
 };
 
-use crate::simulation::{Simulation, World};
-use crate::worlds::core_mode::Planted;
+use crate::modes::core_mode::ActiveMutant;
+use crate::simulation::{Simulation, SimulationMode};
 
 /// Runs plans against clusters of Symbolon nodes, real or simulated, and measures them.
 #[derive(Parser)]
 #[command(name = "symbolon-sim", version)]
 struct Arguments {
     #[command(subcommand)]
-    verb: Verb,
+    verb: SimCommand,
 }
 
 #[derive(Subcommand)]
-enum Verb {
+enum SimCommand {
     /// Runs a plan, on real processes unless `--world` selects a simulated mode.
     Run(run::RunOptions),
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
-    Fuzz(In<Fuzz>),
+    Fuzz(WithMode<Fuzz>),
     /// Searches for failures, guided by coverage, and saves the plan of each.
-    Search(In<Search>),
+    Search(WithMode<Search>),
     /// Reports the routes, collections, credential kinds and pairs of operation and fault that seeds exercise.
-    Coverage(In<coverage::CoverageOptions>),
+    Coverage(WithMode<coverage::CoverageOptions>),
     /// Combines the output of `fuzz --json` from several machines.
     Merge(Merge),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
-    Replay(In<Replay>),
+    Replay(WithMode<Replay>),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
-    Timeline(In<Timeline>),
+    Timeline(WithMode<Timeline>),
     /// Exports the client operations of a seed or a plan for an independent checker, such as Porcupine or Knossos.
-    History(In<ExportHistory>),
+    History(WithMode<ExportHistory>),
     /// Prints a timeline from the recordings of real nodes. Nodes with the same letter have the same state.
     Recording(recording::RecordingOptions),
     /// Finds the point in time after which a failure was inevitable.
-    Explain(In<Explain>),
+    Explain(WithMode<Explain>),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
-    Shrink(In<Shrink>),
+    Shrink(WithMode<Shrink>),
     /// Runs plans without conflicting changes in core and turmoil mode, and compares the final states.
     Compare(compare::Compare),
     /// Checks that each seed produces the same trace when run alone, after other seeds, and on several threads.
-    Determinism(In<Determinism>),
+    Determinism(WithMode<Determinism>),
     /// Prints the trace hash of each seed.
     #[command(hide = true)]
-    Traces(In<Traces>),
+    Traces(WithMode<Traces>),
     /// Prints the result of each seed, and the final values that its nodes converged on.
     #[command(hide = true)]
     Values(values::Values),
     /// Prints every event of one seed's run, with a running hash of the events so far.
     #[command(hide = true)]
-    Steps(In<Steps>),
+    Steps(WithMode<Steps>),
     /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.
     Mutants(mutants::Mutants),
     /// Measures how long changes and revocations take to reach every node.
@@ -76,24 +76,24 @@ enum Verb {
     Bench(crate::bench::Bench),
     /// Serves the plain HTTP handlers that `bench` uses as a baseline.
     #[command(hide = true)]
-    Bare(crate::bench::Bare),
+    Bare(crate::bench::BaselineArgs),
 }
 
 /// The arguments of a command, and the world in which it runs.
 #[derive(Args)]
-struct In<A: Args> {
+struct WithMode<A: Args> {
     #[command(flatten)]
     what: A,
     /// The simulation mode.
     #[arg(long, value_enum, default_value = "core")]
-    world: World,
+    world: SimulationMode,
     /// Enables this mutant (a deliberate bug); `mutants --list` lists the names.
     #[arg(long = "bug", alias = "planted", value_name = "NAME")]
-    planted: Option<Planted>,
+    planted: Option<ActiveMutant>,
 }
 
-impl<A: Args> In<A> {
-    fn run(&self, run: impl FnOnce(&A, &Simulation) -> Result<Ended>) -> Result<Ended> {
+impl<A: Args> WithMode<A> {
+    fn run(&self, run: impl FnOnce(&A, &Simulation) -> Result<CommandStatus>) -> Result<CommandStatus> {
         run(&self.what, &self.world.with(self.planted))
     }
 }
@@ -102,26 +102,30 @@ impl<A: Args> In<A> {
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match arguments.verb {
-        Verb::Run(run) => run::run(&run),
-        Verb::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
-        Verb::Search(search) => search.run(Search::run_and_confirm),
-        Verb::Coverage(options) => options.run(coverage::coverage),
-        Verb::Merge(merge) => merge.run_with_mode_names(World::mode_of),
-        Verb::Replay(replay) => replay.run(Replay::run),
-        Verb::Timeline(timeline) => timeline.run(Timeline::run),
-        Verb::History(history) => history.run(ExportHistory::run),
-        Verb::Recording(arguments) => recording::recording(&arguments),
-        Verb::Explain(explain) => explain.run(Explain::run),
-        Verb::Shrink(shrink) => shrink.run(Shrink::run),
-        Verb::Compare(compare) => compare::compare(&compare),
-        Verb::Determinism(determinism) => determinism.run(Determinism::run),
-        Verb::Traces(traces) => traces.run(Traces::run),
-        Verb::Values(values) => values::values(&values),
-        Verb::Steps(steps) => steps.run(Steps::run),
-        Verb::Mutants(mutants) => mutants::mutants(&mutants),
-        Verb::Convergence(arguments) => crate::measure::measure(&arguments),
-        Verb::Bench(bench) => crate::bench::bench(&bench),
-        Verb::Bare(bare) => crate::bench::bare(&bare),
+        SimCommand::Run(run) => run::run(&run),
+        SimCommand::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
+        SimCommand::Search(search) => search.run(Search::run_and_confirm),
+        SimCommand::Coverage(options) => options.run(coverage::coverage),
+        SimCommand::Merge(merge) => merge.run_with_mode_names(SimulationMode::mode_of),
+        SimCommand::Replay(replay) => replay.run(Replay::run),
+        SimCommand::Timeline(timeline) => timeline.run(Timeline::run),
+        SimCommand::History(history) => history.run(ExportHistory::run),
+        SimCommand::Recording(arguments) => recording::recording(&arguments),
+        SimCommand::Explain(explain) => explain.run(Explain::run),
+        SimCommand::Shrink(shrink) => shrink.run(Shrink::run),
+        SimCommand::Compare(compare) => compare::compare(&compare),
+        SimCommand::Determinism(determinism) => determinism.run(Determinism::run),
+        SimCommand::Traces(traces) => traces.run(Traces::run),
+        SimCommand::Values(values) => values::values(&values),
+        SimCommand::Steps(steps) => steps.run(Steps::run),
+        SimCommand::Mutants(mutants) => mutants::mutants(&mutants),
+        SimCommand::Convergence(arguments) => crate::measure::measure(&arguments),
+        SimCommand::Bench(bench) => crate::bench::bench(&bench),
+        SimCommand::Bare(bare) => crate::bench::serve_baseline(&bare),
     };
     exit("symbolon-sim", done)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::CommandStatus as Ended;

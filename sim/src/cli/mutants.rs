@@ -1,7 +1,7 @@
-//! `symbolon-sim mutants`: plants known bugs one by one, and runs seeds until a check notices each of them.
+//! `symbolon-sim mutants`: enables each mutant in turn, and runs seeds until a check detects it.
 //!
-//! A few bugs are so rare that random seeds would take too long, or appear only in the `whole` world. Each of those has
-//! a plan, and is counted separately.
+//! Some mutants take random seeds too long to trigger, or require turmoil mode. Those have a dedicated scenario, and
+//! are counted separately.
 
 mod compare;
 
@@ -12,21 +12,21 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
-use symbolon_engine::cli::{Misasked, Shrinking};
-use symbolon_engine::fleet::{command, named, quietly};
+use symbolon_engine::cli::{ShrinkOptions, UsageError};
+use symbolon_engine::seed_runner::{command, quietly, resolve_names};
 
-use super::Ended;
-use crate::hunt::Catch;
+use super::CommandStatus;
+use crate::modes::core_mode::ActiveMutant;
+use crate::mutant_search::Detection;
 use crate::mutants::{self, CATALOGUE, CatalogueEntry};
 use crate::report::out;
-use crate::worlds::core_mode::Planted;
 
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]
 pub struct Mutants {
     /// Tests only this mutant.
     #[arg(long, value_name = "NAME")]
-    only: Option<Planted>,
+    only: Option<ActiveMutant>,
     /// The CPU time limit for each mutant, in seconds, excluding shrinking.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
@@ -40,13 +40,13 @@ pub struct Mutants {
     #[arg(long)]
     no_shrink: bool,
     #[command(flatten)]
-    shrinking: Shrinking,
+    shrinking: ShrinkOptions,
     /// Then compares random and guided search on the N mutants that random search took longest to catch.
     #[arg(long, value_name = "N", default_value_t = 0)]
     compare: usize,
     /// Compares random and guided search on these mutants, and skips the search for all others.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["only", "known", "list"])]
-    compare_only: Vec<Planted>,
+    compare_only: Vec<ActiveMutant>,
     /// The number of starts over which a comparison takes the median.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1000))]
     starts: u64,
@@ -59,7 +59,7 @@ pub struct Mutants {
 }
 
 #[derive(Default, Serialize)]
-struct HuntReport<'a> {
+struct MutantReport<'a> {
     name: &'a str,
     /// Whether the bug has a plan of its own, so that no seed is searched.
     directed: bool,
@@ -76,52 +76,53 @@ struct HuntReport<'a> {
     failure: Option<String>,
 }
 
-pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
+pub(super) fn mutants(arguments: &Mutants) -> Result<CommandStatus> {
     if arguments.list {
-        for member in CATALOGUE {
-            let by = member.directed().map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));
-            writeln!(out(), "{}\n    {}\n    {}{by}", member.name, member.does, member.source)?;
+        for mutant in CATALOGUE {
+            let by = mutant.directed().map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));
+            writeln!(out(), "{}\n    {}\n    {}{by}", mutant.name, mutant.does, mutant.source)?;
         }
-        return Ok(Ended::Well);
+        return Ok(CommandStatus::Well);
     }
     if !cfg!(feature = "mutants") {
-        bail!(Misasked(mutants::NOT_BUILT.into()));
+        bail!(UsageError(mutants::NOT_BUILT.into()));
     }
     if !arguments.compare_only.is_empty() {
-        let members = CATALOGUE.iter().filter(|member| arguments.compare_only.contains(&member.planted));
-        compare::compare(arguments, &members.collect::<Vec<_>>())?;
-        return Ok(Ended::Well);
+        let entries = CATALOGUE.iter().filter(|mutant| arguments.compare_only.contains(&mutant.planted));
+        compare::compare(arguments, &entries.collect::<Vec<_>>())?;
+        return Ok(CommandStatus::Well);
     }
-    let wanted = |member: &&CatalogueEntry| arguments.only.is_none_or(|only| only == member.planted);
+    let wanted = |mutant: &&CatalogueEntry| arguments.only.is_none_or(|only| only == mutant.planted);
     let (by_plan, by_seeds): (Vec<&CatalogueEntry>, Vec<_>) =
-        CATALOGUE.iter().filter(wanted).partition(|member| member.directed().is_some());
+        CATALOGUE.iter().filter(wanted).partition(|mutant| mutant.directed().is_some());
     let (mut missed, mut times) = (0, Vec::new());
-    for (members, of) in [(by_seeds, "random seeds"), (by_plan, "dedicated scenarios")] {
+    for (entries, of) in [(by_seeds, "random seeds"), (by_plan, "dedicated scenarios")] {
         let mut caught = 0;
-        for member in &members {
-            let (is_caught, spent) = one(arguments, member)?;
+        for mutant in &entries {
+            let (is_caught, spent) = test_mutant(arguments, mutant)?;
             caught += usize::from(is_caught);
-            times.extend(member.directed().is_none().then_some((Reverse(spent), *member)));
+            times.extend(mutant.directed().is_none().then_some((Reverse(spent), *mutant)));
         }
-        missed += members.len() - caught;
-        if !arguments.json && !members.is_empty() {
-            writeln!(out(), "{caught} of {} mutants caught by {of}\n", members.len())?;
+        missed += entries.len() - caught;
+        if !arguments.json && !entries.is_empty() {
+            writeln!(out(), "{caught} of {} mutants caught by {of}\n", entries.len())?;
         }
     }
     times.sort_by_key(|(spent, _)| *spent);
-    let slowest: Vec<_> = times.into_iter().take(arguments.compare).map(|(_, member)| member).collect();
+    let slowest: Vec<_> = times.into_iter().take(arguments.compare).map(|(_, mutant)| mutant).collect();
     compare::compare(arguments, &slowest)?;
-    Ok(if missed == 0 { Ended::Well } else { Ended::Badly })
+    Ok(if missed == 0 { CommandStatus::Well } else { CommandStatus::Badly })
 }
 
-/// Looks for one bug, and prints the result. Returns whether a check noticed the bug, and the CPU time.
-fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<(bool, Duration)> {
-    let (name, world, directed) = (member.name, member.world(), member.directed());
+/// Searches for one mutant and prints the result. Returns whether a check detected it, and the CPU time used.
+fn test_mutant(arguments: &Mutants, mutant: &CatalogueEntry) -> Result<(bool, Duration)> {
+    let (name, world, directed) = (mutant.name, mutant.world(), mutant.directed());
     let first = (!arguments.known).then_some(arguments.from);
-    let hunt = quietly(|| crate::hunt::hunt(member, first, Duration::from_secs(arguments.seconds)));
+    let hunt = quietly(|| crate::mutant_search::find_mutant(mutant, first, Duration::from_secs(arguments.seconds)));
     let cpu_s = (hunt.spent.as_secs_f64() * 1000.0).round() / 1000.0;
-    let line = HuntReport { name, directed: directed.is_some(), seeds: hunt.runs, cpu_s, ..HuntReport::default() };
-    let Some(Catch { found, plan, failure }) = &hunt.catch else {
+    let line =
+        MutantReport { name, directed: directed.is_some(), seeds: hunt.runs, cpu_s, ..MutantReport::default() };
+    let Some(Detection { found, plan, failure }) = &hunt.catch else {
         match arguments.json {
             true => writeln!(out(), "{}", serde_json::to_string(&line)?)?,
             false => writeln!(out(), "{name:<26} NOT CAUGHT in {} runs, {cpu_s:.0} CPU-s", hunt.runs)?,
@@ -130,11 +131,11 @@ fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<(bool, Duration)>
     };
     let bound = arguments.shrinking.bound(&world);
     let wanted = hunt.catch.as_ref().filter(|_| !arguments.no_shrink);
-    let shrunk = quietly(|| wanted?.shrink(member, bound));
+    let shrunk = quietly(|| wanted?.shrink(mutant, bound));
     let (check, acts) = (failure.check, plan.acts.len());
-    let failure = quietly(|| named(&world, plan, failure.clone())).sentence(&plan.nodes);
+    let failure = quietly(|| resolve_names(&world, plan, failure.clone())).sentence(&plan.nodes);
     if arguments.json {
-        let line = HuntReport {
+        let line = MutantReport {
             caught: true,
             check: Some(check),
             seed: found.parse().ok(),

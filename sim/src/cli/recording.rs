@@ -6,20 +6,20 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use symbolon_engine::cli::Misasked;
-use symbolon_engine::fleet::replay_file;
+use symbolon_engine::cli::UsageError;
+use symbolon_engine::report::describe;
 use symbolon_engine::report::html::{self, Page};
 use symbolon_engine::report::overview::overview;
 use symbolon_engine::report::timeline::{Detail, timeline};
-use symbolon_engine::report::words;
+use symbolon_engine::seed_runner::replay_file;
 use time::format_description::well_known::Iso8601;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
-use super::Ended;
+use super::CommandStatus;
 use crate::history::recorded::{Incident, Recording, Window};
 use crate::plan::{Plan, Span};
-use crate::report::{out, remark};
-use crate::simulation::World;
+use crate::report::{out, print_note};
+use crate::simulation::SimulationMode;
 
 /// The recordings, and how to report them.
 #[derive(Args)]
@@ -29,13 +29,13 @@ pub struct RecordingOptions {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Selects a period of this length, such as 30m or 2h, that ends with the recordings or at `--to`.
-    #[arg(long, value_name = "TIME", value_parser = span, default_value = "400d", hide_default_value = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_span, default_value = "400d", hide_default_value = true)]
     last: Span,
     /// The start of the period, such as "2026-03-01 16:40". Times without an offset are UTC.
-    #[arg(long, value_name = "DATETIME", value_parser = instant)]
+    #[arg(long, value_name = "DATETIME", value_parser = parse_instant)]
     from: Option<i64>,
     /// The end of the period.
-    #[arg(long, value_name = "DATETIME", value_parser = instant)]
+    #[arg(long, value_name = "DATETIME", value_parser = parse_instant)]
     to: Option<i64>,
     /// Writes a scenario with the same faults and kinds of change to this file, instead of printing the timeline. All
     /// names in it are placeholders.
@@ -43,7 +43,7 @@ pub struct RecordingOptions {
     scenario: Option<PathBuf>,
     /// The longest idle period in the scenario; longer ones are shortened. The default is 2m, or less if the
     /// scenario would last more than an hour.
-    #[arg(long, value_name = "TIME", value_parser = span, requires = "scenario")]
+    #[arg(long, value_name = "TIME", value_parser = parse_span, requires = "scenario")]
     max_idle: Option<Span>,
     /// Also prints routine events.
     #[arg(long)]
@@ -53,12 +53,12 @@ pub struct RecordingOptions {
     html: Option<PathBuf>,
 }
 
-fn span(text: &str) -> Result<Span, String> {
+fn parse_span(text: &str) -> Result<Span, String> {
     Span::parse(text).ok_or_else(|| "expected a number followed by s, m, h or d, such as 30m".into())
 }
 
 /// Parses an ISO 8601 date and time into Unix milliseconds.
-fn instant(text: &str) -> Result<i64, String> {
+fn parse_instant(text: &str) -> Result<i64, String> {
     let text = text.trim().replacen(' ', "T", 1);
     let parsed = OffsetDateTime::parse(&text, &Iso8601::DEFAULT)
         .or_else(|_| PrimitiveDateTime::parse(&text, &Iso8601::DEFAULT).map(PrimitiveDateTime::assume_utc));
@@ -66,26 +66,27 @@ fn instant(text: &str) -> Result<i64, String> {
     Ok(time.unix_timestamp() * 1000 + i64::from(time.millisecond()))
 }
 
-pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
+pub(super) fn recording(arguments: &RecordingOptions) -> Result<CommandStatus> {
     // `--html *.record` would otherwise destroy the first recording.
     for (option, file) in [("--html", &arguments.html), ("--scenario", &arguments.scenario)] {
         if let Some(file) = file.as_ref().filter(|file| file.is_file() && Recording::read(file).is_ok()) {
             let name = file.display();
             return Err(
-                Misasked(format!("{option} would overwrite the recording {name}; choose another file")).into()
+                UsageError(format!("{option} would overwrite the recording {name}; choose another file")).into()
             );
         }
     }
-    let recordings = Recording::read_all(&arguments.files).map_err(Misasked)?;
-    recordings.iter().flat_map(|one| &one.unread).for_each(|line| remark(line));
+    let recordings = Recording::read_all(&arguments.files).map_err(UsageError)?;
+    recordings.iter().flat_map(|one| &one.unread).for_each(|line| print_note(line));
     let window = Window { from_ms: arguments.from, to_ms: arguments.to, last_ms: Some(arguments.last.ms()) };
     let incident = Incident::of(&recordings);
-    incident.check(window).map_err(Misasked)?;
+    incident.check(window).map_err(UsageError)?;
     let history = incident.history(window);
-    let (clocks, told) = (incident.clocks(), overview(&history));
+    let (clocks, summary) = (incident.clocks(), overview(&history));
     let title = format!("Recording of {}", history.nodes.join(", "));
     if let Some(file) = &arguments.html {
-        let page = Page { title: &title, about: "", replay: "", weather: &clocks, history: &history, story: &told };
+        let page =
+            Page { title: &title, about: "", replay: "", weather: &clocks, history: &history, story: &summary };
         std::fs::write(file, html::page(&page)).with_context(|| file.display().to_string())?;
     }
     if let Some(file) = &arguments.scenario {
@@ -96,26 +97,26 @@ pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
     clocks.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     let detail = if arguments.all { Detail::All } else { Detail::Usual };
     write!(out, "\n{}\nSummary\n", timeline(&history, detail))?;
-    told.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
-    Ok(Ended::Well)
+    summary.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
+    Ok(CommandStatus::Well)
 }
 
 /// Writes the scenario, and prints the commands that run it.
-fn convert(incident: &Incident<'_>, window: Window, max_idle: Option<Span>, file: &Path) -> Result<Ended> {
+fn convert(incident: &Incident<'_>, window: Window, max_idle: Option<Span>, file: &Path) -> Result<CommandStatus> {
     let name = file.display().to_string();
     let scenario = incident.scenario(window, max_idle.map(Span::ms));
-    let plan = Plan::parse(&name, &scenario.text).map_err(|error| Misasked(error.to_string()))?;
+    let plan = Plan::parse(&name, &scenario.text).map_err(|error| UsageError(error.to_string()))?;
     std::fs::write(file, &scenario.text).with_context(|| name.clone())?;
-    scenario.notes.iter().for_each(|note| remark(note));
+    scenario.notes.iter().for_each(|note| print_note(note));
     let names: Vec<String> = scenario.names.iter().map(|(name, real)| format!("{name} is {real}")).collect();
-    let replay = replay_file(&World::Quick.with(None), file, None);
+    let replay = replay_file(&SimulationMode::Quick.with(None), file, None);
     let command = |verb: &str| replay.replacen(" replay ", &format!(" {verb} "), 1);
     let (mut out, steps) = (out(), plan.acts.len());
     writeln!(
         out,
         "Wrote {name}: {steps} {}, {}",
         if steps == 1 { "step" } else { "steps" },
-        words::span(plan.until.ms())
+        describe::span(plan.until.ms())
     )?;
     if scenario.names.iter().any(|(name, real)| name != real) {
         writeln!(out, "In the scenario, {}.", names.join(", "))?;
@@ -123,5 +124,5 @@ fn convert(incident: &Incident<'_>, window: Window, max_idle: Option<Span>, file
     writeln!(out, "\nShow its timeline:\n  {}", command("timeline"))?;
     writeln!(out, "Run it with other seeds:\n  {}", command("fuzz"))?;
     writeln!(out, "Search for failures in variations of its steps:\n  {}", command("search"))?;
-    Ok(Ended::Well)
+    Ok(CommandStatus::Well)
 }

@@ -1,4 +1,4 @@
-//! `symbolon-sim run`: runs a plan in one of the three worlds, and prints what came of each step and expectation.
+//! `symbolon-sim run`: runs a plan in core, turmoil or live mode, and prints the result of each step and expectation.
 
 mod live;
 
@@ -8,18 +8,18 @@ use std::time::Instant;
 
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
-use symbolon_engine::cli::{Misasked, text_of};
-use symbolon_engine::fleet::{named, replay_file};
+use symbolon_engine::cli::{UsageError, read_text};
 use symbolon_engine::report::skipped;
+use symbolon_engine::seed_runner::{replay_file, resolve_names};
 
-use super::Ended;
+use super::CommandStatus;
+use crate::modes::core_mode::ActiveMutant;
+use crate::modes::live::Ports;
+use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::numbers::milliseconds;
 use crate::plan::Plan;
-use crate::report::{ActRecord, Failed, RunReport, Screen, Simulated, out};
+use crate::report::{ActRecord, FailureRecord, RunReport, Screen, SimulationRecord, out};
 use crate::simulation;
-use crate::worlds::core_mode::Planted;
-use crate::worlds::live::Ports;
-use crate::worlds::{Cannot, core_mode, turmoil_mode};
 
 /// The plan to run, and where.
 #[derive(Args)]
@@ -28,13 +28,13 @@ pub struct RunOptions {
     file: PathBuf,
     /// The mode in which the plan runs.
     #[arg(long, value_enum, default_value = "live")]
-    world: WorldChoice,
+    world: ModeChoice,
     /// Overrides the plan's seed, which determines latencies, losses and all other random choices.
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// Enables this mutant (simulated modes only); `mutants --list` lists the names.
     #[arg(long = "bug", value_name = "NAME")]
-    planted: Option<Planted>,
+    planted: Option<ActiveMutant>,
     /// Uses the `short` duration of each `traffic` step (live mode only).
     #[arg(long)]
     short: bool,
@@ -50,7 +50,7 @@ pub struct RunOptions {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum WorldChoice {
+enum ModeChoice {
     /// The state machine alone, with simulated network, disks and clocks. A run takes milliseconds.
     #[value(name = "core", alias = "quick")]
     Quick,
@@ -61,41 +61,46 @@ enum WorldChoice {
     Live,
 }
 
-/// Reads the plan, runs it in its world, and prints the result.
-pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
+/// Reads the plan, runs it in the selected mode, and prints the result.
+pub(super) fn run(arguments: &RunOptions) -> Result<CommandStatus> {
     let file = arguments.file.display().to_string();
-    let mut plan = Plan::parse(&file, &text_of(&arguments.file)?).map_err(|error| Misasked(error.to_string()))?;
+    let mut plan = Plan::parse(&file, &read_text(&arguments.file)?).map_err(|error| UsageError(error.to_string()))?;
     plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
-        WorldChoice::Quick => core_mode::cannot(&plan),
-        WorldChoice::Whole => turmoil_mode::cannot(&plan),
-        WorldChoice::Live => crate::worlds::live::cannot(&plan),
+        ModeChoice::Quick => core_mode::unsupported(&plan),
+        ModeChoice::Whole => turmoil_mode::unsupported(&plan),
+        ModeChoice::Live => crate::modes::live::unsupported(&plan),
     };
-    if let Some(Cannot { line, problem }) = cannot {
-        bail!(Misasked(format!("{file}:{line}: {problem}")));
+    if let Some(UnsupportedPlan { line, problem }) = cannot {
+        bail!(UsageError(format!("{file}:{line}: {problem}")));
     }
     match arguments.world {
-        WorldChoice::Quick | WorldChoice::Whole if arguments.interactive => {
-            bail!(Misasked("--interactive requires live mode; use --world live".into()))
+        ModeChoice::Quick | ModeChoice::Whole if arguments.interactive => {
+            bail!(UsageError("--interactive requires live mode; use --world live".into()))
         }
-        WorldChoice::Quick => simulated(arguments, &file, &plan, simulation::World::Quick),
-        WorldChoice::Whole => simulated(arguments, &file, &plan, simulation::World::Whole),
-        WorldChoice::Live if arguments.planted.is_some() => {
-            bail!(Misasked("--bug works only in simulation; select a simulated mode with --world".into()))
+        ModeChoice::Quick => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Quick),
+        ModeChoice::Whole => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Whole),
+        ModeChoice::Live if arguments.planted.is_some() => {
+            bail!(UsageError("--bug works only in simulation; select a simulated mode with --world".into()))
         }
-        WorldChoice::Live => live::run(arguments, &file, &plan),
+        ModeChoice::Live => live::run(arguments, &file, &plan),
     }
 }
 
-/// Runs the plan in a simulated world, and then prints each act with its simulated time.
-fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation::World) -> Result<Ended> {
+/// Runs the plan in a simulated mode, and then prints each step with its simulated time.
+fn run_simulated(
+    arguments: &RunOptions,
+    file: &str,
+    plan: &Plan,
+    world: simulation::SimulationMode,
+) -> Result<CommandStatus> {
     let screen = Screen::new(arguments.json);
     let (begin, simulation) = (Instant::now(), world.with(arguments.planted));
     let mut verdict = match world {
-        simulation::World::Quick => core_mode::run_planted(plan, arguments.planted),
-        simulation::World::Whole => turmoil_mode::run_planted(plan, arguments.planted).verdict,
+        simulation::SimulationMode::Quick => core_mode::run_with_mutant(plan, arguments.planted),
+        simulation::SimulationMode::Whole => turmoil_mode::run_with_mutant(plan, arguments.planted).verdict,
     };
-    verdict.failure = verdict.failure.map(|failure| named(&simulation, plan, failure));
+    verdict.failure = verdict.failure.map(|failure| resolve_names(&simulation, plan, failure));
     let record = RunReport {
         pass: verdict.failure.is_none(),
         elapsed_ms: milliseconds(begin.elapsed()),
@@ -125,17 +130,17 @@ fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation:
         writeln!(out(), "{}", serde_json::to_string_pretty(&record)?)?;
     }
     screen.check()?;
-    Ok(if record.pass { Ended::Well } else { Ended::Badly })
+    Ok(if record.pass { CommandStatus::Well } else { CommandStatus::Badly })
 }
 
-fn summary(plan: &Plan, verdict: &core_mode::Verdict) -> Simulated {
-    let failed = verdict.failure.as_ref().map(|failure| Failed {
+fn summary(plan: &Plan, verdict: &core_mode::Verdict) -> SimulationRecord {
+    let failed = verdict.failure.as_ref().map(|failure| FailureRecord {
         check: failure.check,
         at_ms: failure.at_ms,
         node: failure.node.map(|node| plan.nodes[node].clone()),
         what: failure.what.clone(),
     });
-    Simulated {
+    SimulationRecord {
         seed: plan.seed,
         converged_ms: verdict.converged_ms,
         trace: verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect(),

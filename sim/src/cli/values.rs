@@ -1,16 +1,16 @@
-//! `symbolon-sim values`: prints what the nodes of each seed agreed on. It compares two builds by hand: builds with different protocols send
-//! different messages, but must end with the same values.
+//! `symbolon-sim values`: prints the final state on which each seed's nodes converged, for comparing two builds
+//! manually. Builds with different protocols send different messages, but must end with the same values.
 
 use std::io::Write as _;
 
 use anyhow::Result;
 use clap::Args;
-use symbolon_engine::cli::Ended;
-use symbolon_engine::fleet::Seeds;
+use symbolon_engine::cli::CommandStatus;
+use symbolon_engine::seed_runner::Seeds;
 
-use crate::plan::draw;
+use crate::modes::core_mode;
+use crate::plan::generate;
 use crate::report::out;
-use crate::worlds::core_mode;
 
 /// The seeds to run.
 #[derive(Args)]
@@ -19,13 +19,13 @@ pub struct Values {
     seeds: Seeds,
 }
 
-pub(super) fn values(arguments: &Values) -> Result<Ended> {
+pub(super) fn values(arguments: &Values) -> Result<CommandStatus> {
     std::panic::set_hook(Box::new(|_| {}));
     let mut out = out();
     for seed in arguments.seeds.first..arguments.seeds.end {
-        let (verdict, sense) = core_mode::sense(&draw(seed));
+        let (verdict, sense) = core_mode::run_with_outcome(&generate(seed));
         let verdict = verdict.failure.map_or("held".to_owned(), |failure| format!("failed {}", failure.check));
         writeln!(out, "{seed} {verdict}; {sense}")?;
     }
-    Ok(Ended::Well)
+    Ok(CommandStatus::Well)
 }

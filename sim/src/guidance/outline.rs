@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use symbolon_engine::search::{Outline, fingerprint};
 
-use crate::checks::scans;
-use crate::plan::verb::{Kind, Name};
-use crate::plan::{Link, On, Plan, Step, Verb};
+use crate::checks::scans_frames;
+use crate::plan::action::{ActionKind, NameRef};
+use crate::plan::{LinkSetting, NodeSelector, Plan, Step, StepAction};
 
 /// A step is paired with this many earlier steps on the same object.
 const PAIRED: usize = 3;
@@ -28,7 +28,7 @@ pub fn outline(plan: &Plan, is_turmoil: bool) -> Outline {
     let mut faults: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
     for step in plan.steps() {
         let kind = kind(&step.verb);
-        if let (Some(at), On::One(node)) = (step.at, &step.on) {
+        if let (Some(at), NodeSelector::One(node)) = (step.at, &step.on) {
             let recent = faults.get(&fingerprint(node)).filter(|(_, at_ms)| at.ms() <= at_ms + AFTER_FAULT_MS);
             recent.into_iter().for_each(|(fault, _)| outline.add(("after", fault, kind)));
             if step.verb.is_fault() {
@@ -53,8 +53,8 @@ pub fn outline(plan: &Plan, is_turmoil: bool) -> Outline {
 /// The settings in which a plan differs from most others.
 fn settings(plan: &Plan) -> [Option<&'static str>; 10] {
     [
-        (plan.link != Link::None).then_some("a replica link"),
-        scans(plan).then_some("frames are scanned"),
+        (plan.link != LinkSetting::None).then_some("a replica link"),
+        scans_frames(plan).then_some("frames are scanned"),
         plan.real_cryptography.then_some("real cryptography"),
         (!plan.heals.is_empty()).then_some("a node never heals"),
         (!plan.absent.is_empty()).then_some("a node starts late"),
@@ -67,17 +67,19 @@ fn settings(plan: &Plan) -> [Option<&'static str>; 10] {
 }
 
 /// The action of a step with its options, but without names, nodes and times.
-fn kind(verb: &Verb) -> u64 {
+fn kind(verb: &StepAction) -> u64 {
     let options = match verb {
-        Verb::CreateClient(new) => fingerprint((new.auth as u8, new.app, new.asks, new.hears, new.without_pkce)),
-        Verb::Authorize(how) => fingerprint((how.allows, how.offline)),
-        Verb::Refresh(how) => fingerprint((how.stolen, how.lost)),
-        Verb::AnswerDevice(answer) => u64::from(answer.refuses),
-        Verb::UseLink(used) => u64::from(used.factor),
-        Verb::StepClock(step) => u64::from(step.by.0 < 0),
-        Verb::Forge(forge) => forge.what as u64,
-        Verb::Errand(errand) => errand.task as u64,
-        Verb::Wait(wait) => u64::from(wait.span.ms().max(1).ilog10()),
+        StepAction::CreateClient(new) => {
+            fingerprint((new.auth as u8, new.app, new.asks, new.hears, new.without_pkce))
+        }
+        StepAction::Authorize(how) => fingerprint((how.allows, how.offline)),
+        StepAction::Refresh(how) => fingerprint((how.stolen, how.lost)),
+        StepAction::AnswerDevice(answer) => u64::from(answer.refuses),
+        StepAction::UseLink(used) => u64::from(used.factor),
+        StepAction::StepClock(step) => u64::from(step.by.0 < 0),
+        StepAction::Forge(forge) => forge.what as u64,
+        StepAction::Errand(errand) => errand.task as u64,
+        StepAction::Wait(wait) => u64::from(wait.span.ms().max(1).ilog10()),
         _ => 0,
     };
     fingerprint((verb.key(), options))
@@ -86,21 +88,21 @@ fn kind(verb: &Verb) -> u64 {
 /// The objects on which a step acts. All faults act on one object, and so do all operations and waits.
 fn objects(step: &Step) -> Vec<u64> {
     let user = match &step.verb {
-        Verb::Errand(_) | Verb::Wait(_) | Verb::SetClusterKey(_) => return vec![0],
-        verb if verb.kind() != Kind::Request => return vec![1],
-        Verb::Login(verb) => Some(&verb.user),
-        Verb::AddUser(verb) => Some(&verb.user),
-        Verb::SetPassword(verb) => Some(&verb.user),
-        Verb::DisableUser(verb) => Some(&verb.user),
-        Verb::EnableUser(verb) => Some(&verb.user),
-        Verb::DeleteUser(verb) => Some(&verb.user),
-        Verb::EndSessions(verb) => Some(&verb.user),
+        StepAction::Errand(_) | StepAction::Wait(_) | StepAction::SetClusterKey(_) => return vec![0],
+        verb if verb.kind() != ActionKind::Request => return vec![1],
+        StepAction::Login(verb) => Some(&verb.user),
+        StepAction::AddUser(verb) => Some(&verb.user),
+        StepAction::SetPassword(verb) => Some(&verb.user),
+        StepAction::DisableUser(verb) => Some(&verb.user),
+        StepAction::EnableUser(verb) => Some(&verb.user),
+        StepAction::DeleteUser(verb) => Some(&verb.user),
+        StepAction::EndSessions(verb) => Some(&verb.user),
         _ => None,
     };
     let named = step.verb.describe().action().names.into_iter().filter_map(|name| match name {
-        Name::Needs(kind, name) => Some(fingerprint((kind, name))),
-        Name::Makes(kind, name) => Some(fingerprint((kind, &*name))),
-        Name::Node(_) | Name::Port => None,
+        NameRef::Needs(kind, name) => Some(fingerprint((kind, name))),
+        NameRef::Makes(kind, name) => Some(fingerprint((kind, &*name))),
+        NameRef::Node(_) | NameRef::Port => None,
     });
     named.chain(user.map(fingerprint)).collect()
 }
@@ -110,8 +112,8 @@ fn cost_us(plan: &Plan, is_turmoil: bool) -> u64 {
     // In turmoil mode, every simulated second is expensive, even if nothing happens in it.
     let (second_us, operation_us, request_us) = if is_turmoil { (2_500, 8_000, 150) } else { (50, 1_000, 40) };
     let step_us = |step: &Step| match &step.verb {
-        Verb::Errand(_) => operation_us,
-        Verb::Wait(wait) if wait.span.ms() < LONG_WAIT_MS => wait.span.ms() / 5_000 * second_us,
+        StepAction::Errand(_) => operation_us,
+        StepAction::Wait(wait) if wait.span.ms() < LONG_WAIT_MS => wait.span.ms() / 5_000 * second_us,
         _ => request_us,
     };
     let seconds = (plan.until.ms() + 3 * plan.gossip.heartbeat_ms()) / 1000;

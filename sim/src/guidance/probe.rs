@@ -10,9 +10,9 @@ use symbolon_core::state::View;
 use symbolon_engine::Verdict;
 use symbolon_engine::search::{Exploration, fingerprint};
 
-use crate::checks::{Check, Kinds, Log, Logged, Moment, Observation};
+use crate::checks::{CallLog, Check, KindSet, LoggedCall, Moment, Observation};
+use crate::modes::{Call, CallResult};
 use crate::plan::Plan;
-use crate::worlds::{Call, Heard};
 
 /// A node counts as just restarted for this long.
 const RESTARTED_MS: u64 = 1_000;
@@ -69,15 +69,15 @@ impl State {
     }
 
     /// Whether a fault may still be added at this time.
-    fn is_stormy(&self, moment: Moment<'_>) -> bool {
+    fn is_fault_phase(&self, moment: Moment<'_>) -> bool {
         !self.has_operations && (moment.at_ms < moment.plan.until.ms() || moment.plan.until.ms() == 0)
     }
 }
 
 impl Check for Probe {
-    fn watches(&self) -> Kinds {
-        let process = Kinds::BOOTED | Kinds::ENDED | Kinds::RECOVERY | Kinds::PUBLISHED | Kinds::NOTED;
-        process | Kinds::WROTE | Kinds::LANDED | Kinds::SENT | Kinds::JUDGED | Kinds::TOLD
+    fn watches(&self) -> KindSet {
+        let process = KindSet::BOOTED | KindSet::ENDED | KindSet::RECOVERY | KindSet::PUBLISHED | KindSet::NOTED;
+        process | KindSet::WROTE | KindSet::LANDED | KindSet::SENT | KindSet::JUDGED | KindSet::TOLD
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -86,13 +86,13 @@ impl Check for Probe {
             Observation::Wrote(_) | Observation::Landed(_) => {
                 let begins = matches!(observation, Observation::Wrote(_));
                 state.nodes[node].is_writing = begins;
-                if begins && state.is_stormy(moment) {
+                if begins && state.is_fault_phase(moment) {
                     state.exploration.wrote(node, at_ms);
                 }
                 return Ok(());
             }
             Observation::Sent(_) => {
-                if state.is_stormy(moment) {
+                if state.is_fault_phase(moment) {
                     state.exploration.sent(node, at_ms);
                 }
                 return Ok(());
@@ -120,9 +120,9 @@ impl Check for Probe {
         Ok(())
     }
 
-    fn heard(&mut self, moment: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         let state = &mut *self.0.borrow_mut();
-        if matches!(last.heard, Heard::Errand(_)) {
+        if matches!(last.heard, CallResult::Errand(_)) {
             state.exploration.sent(moment.node, moment.at_ms);
         }
         state.event(moment, fingerprint(("accepted", discriminant(&last.call), discriminant(&last.heard))));

@@ -1,14 +1,23 @@
 //! Records histories of runs, with readable names instead of ids: what nodes did, which messages carried their changes,
 //! and which state the nodes reached. This module also plays back recordings of real nodes.
 
-mod carried;
+mod frames;
 pub mod names;
 pub mod recorded;
 mod recorder;
 
-pub use carried::Opener;
-pub use names::{Glossary, Subject};
+pub use frames::FrameDecoder;
+pub use names::{NameTable, Subject};
 pub use recorder::{MAX_TEXT_CHARS, Recorder};
 pub use symbolon_engine::history::{
-    Carried, Entry, Fate, History, Holding, Item, Kind, Loss, MOST, Message, Place, Weight, WriteOutcome,
+    DeliveryOutcome, Entry, History, HistoryEvent, Index, ItemEvent, LossReason, MAX_ENTRIES, Message,
+    MessageSummary, ReplicatedItem, Severity, WriteOutcome,
+};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    DeliveryOutcome as Fate, FrameDecoder as Opener, HistoryEvent as Kind, Index as Place, ItemEvent as Holding,
+    LossReason as Loss, MAX_ENTRIES as MOST, MessageSummary as Carried, NameTable as Glossary,
+    ReplicatedItem as Item, Severity as Weight,
 };

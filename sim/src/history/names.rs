@@ -1,20 +1,20 @@
-//! Readable names for random ids. A client id, a key thumbprint or a `jti` is shown as the plan calls it, or as a
-//! number in the order of appearance. No random id is ever shown to people.
+//! Readable names for random IDs. A client ID, key thumbprint or `jti` is displayed under its name in the plan, or
+//! numbered in order of appearance. Reports never show a random ID.
 
 use std::collections::BTreeMap;
 
 use symbolon_core::state::{
-    Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, FormerSubjects, Group,
-    ImportedPassword, ImportedSecret, KeyStage, Member, Membership, Origin, PasskeyHandle, Profile, RecoveryCodes,
-    Scope, Sub, SubjectOwner, TABLE, TotpKey, View, WrappingKeyMeta, status,
+    Authenticator, COLLECTIONS, CellId, Client, ClientSecret, Collection, CollectionValue, Credential, FactorResets,
+    FormerSubjects, Group, ImportedPassword, ImportedSecret, KeyStage, Membership, PasskeyHandle, Profile,
+    RecoveryCodes, Scope, Sub, SubjectOwner, TotpKey, UsersFileMarker, View, WrappingKeyMeta, status,
 };
 
-use super::Place;
+use super::Index;
 
 /// The name of something in the plan, such as `client shop`, `token t1` or `key k1 of n2`.
 pub type Subject = String;
 
-/// A description of a cell. It contains an id, which [`Glossary::translate`] replaces by a name if there is one.
+/// A description of a cell. It contains an id, which [`NameTable::translate`] replaces by a name if there is one.
 pub fn cell(key: &CellId) -> String {
     let id = &key.id;
     match key.collection {
@@ -36,7 +36,7 @@ pub fn cell(key: &CellId) -> String {
         FormerSubjects::COLLECTION => format!("the former subjects of user {id}"),
         SubjectOwner::COLLECTION => "the owner of a subject".into(),
         status::APP_PASSWORDS => format!("the app password revocations of {id}"),
-        Origin::COLLECTION => format!("the identity source of user {id}"),
+        UsersFileMarker::COLLECTION => format!("the identity source of user {id}"),
         symbolon_core::state::ImportMarker::COLLECTION => format!("import marker {id}"),
         Group::COLLECTION => format!("group {id}"),
         symbolon_core::state::Ownership::COLLECTION => format!("the ownership of {}", id.replace('\u{1f}', " by ")),
@@ -50,7 +50,7 @@ pub fn cell(key: &CellId) -> String {
 }
 
 pub(crate) fn collection(collection: Collection) -> &'static str {
-    TABLE.iter().find(|kind| kind.collection == collection).map_or("an unknown collection", |kind| kind.name)
+    COLLECTIONS.iter().find(|kind| kind.collection == collection).map_or("an unknown collection", |kind| kind.name)
 }
 
 /// Describes a cell whose values differ in two views. A difference that replication lag cannot explain is preferred.
@@ -78,7 +78,7 @@ fn occurrences(text: &str, phrase: &str) -> Vec<usize> {
 pub fn user(key: &CellId) -> Option<&str> {
     match key.collection {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
-        Origin::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
+        UsersFileMarker::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
         FactorResets::COLLECTION
         | ImportedPassword::COLLECTION
         | FormerSubjects::COLLECTION
@@ -100,42 +100,42 @@ pub fn stage(stage: KeyStage) -> &'static str {
 
 /// Replaces ids of revoked tokens and sessions that have no name by the words "a token" and "a session".
 pub fn without_ids(text: &str) -> String {
-    let mut told = text.to_owned();
+    let mut output = text.to_owned();
     for (id, kind) in [("token/", "a token"), ("session/", "a session"), ("cutoff/", "a cutoff")] {
-        while let Some(begin) = told.find(id) {
-            let digits = told[begin + id.len()..].bytes().take_while(u8::is_ascii_hexdigit).count();
-            told.replace_range(begin..begin + id.len() + digits, kind);
+        while let Some(begin) = output.find(id) {
+            let digits = output[begin + id.len()..].bytes().take_while(u8::is_ascii_hexdigit).count();
+            output.replace_range(begin..begin + id.len() + digits, kind);
         }
     }
-    told
+    output
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Glossary {
+pub struct NameTable {
     subjects: Vec<Subject>,
-    places: BTreeMap<Subject, Place>,
-    ids: BTreeMap<String, Place>,
+    indices: BTreeMap<Subject, Index>,
+    ids: BTreeMap<String, Index>,
     /// Texts that stand for nodes and expiring entries, with their names. The latest come first.
     texts: Vec<(String, String)>,
     /// Texts that stand for items, each with the item and its description.
-    items: BTreeMap<String, (Place, String)>,
+    items: BTreeMap<String, (Index, String)>,
 }
 
-impl Glossary {
+impl NameTable {
     /// The index of a subject, which is added if it is new.
-    pub fn subject(&mut self, name: &str) -> Place {
-        if let Some(place) = self.places.get(name) {
-            return *place;
+    pub fn subject(&mut self, name: &str) -> Index {
+        if let Some(index) = self.indices.get(name) {
+            return *index;
         }
-        let place = self.subjects.len();
+        let index = self.subjects.len();
         self.subjects.push(name.to_owned());
-        self.places.insert(name.to_owned(), place);
-        place
+        self.indices.insert(name.to_owned(), index);
+        index
     }
 
     /// The subject whose id matches the predicate.
-    pub fn find(&self, is_it: impl Fn(&str) -> bool) -> Option<Place> {
-        self.ids.iter().find(|(id, _)| is_it(id)).map(|(_, place)| *place)
+    pub fn find(&self, is_match: impl Fn(&str) -> bool) -> Option<Index> {
+        self.ids.iter().find(|(id, _)| is_match(id)).map(|(_, index)| *index)
     }
 
     /// From now on `text` is replaced by `by`, the name of a node or an expiring entry.
@@ -144,49 +144,50 @@ impl Glossary {
     }
 
     /// From now on `text` is replaced by `by`, the description of this item.
-    pub fn item(&mut self, text: String, item: Place, by: String) {
+    pub fn item(&mut self, text: String, item: Index, by: String) {
         self.items.insert(text, (item, by));
     }
 
     /// Replaces the texts that stand for items by descriptions. Also returns these items.
-    pub fn name_items(&self, text: &str) -> (String, Vec<Place>) {
-        let mut told = text.to_owned();
+    pub fn name_items(&self, text: &str) -> (String, Vec<Index>) {
+        let mut output = text.to_owned();
         let mut found = Vec::new();
         for (name, (item, by)) in &self.items {
             let mut from = 0;
-            while let Some(at) = told[from..].find(name.as_str()).map(|at| from + at) {
+            while let Some(at) = output[from..].find(name.as_str()).map(|at| from + at) {
                 let end = at + name.len();
-                if told[end..].starts_with(|next: char| next.is_ascii_digit()) {
+                if output[end..].starts_with(|next: char| next.is_ascii_digit()) {
+                    // A following digit means that this is only the prefix of a longer sequence number.
                     from = end;
                     continue;
                 }
-                told.replace_range(at..end, by);
+                output.replace_range(at..end, by);
                 from = at + by.len();
                 found.push(*item);
             }
         }
-        (told, found)
+        (output, found)
     }
 
     /// Gives a random id a name. If another id has that name, a number is added to it.
-    pub fn bind(&mut self, id: &str, name: &str) -> Place {
-        if let Some(place) = self.known(id) {
-            return place;
+    pub fn bind(&mut self, id: &str, name: &str) -> Index {
+        if let Some(index) = self.known(id) {
+            return index;
         }
         let is_taken =
-            |name: &String| self.places.get(name).is_some_and(|place| self.ids.values().any(|bound| bound == place));
-        let (mut whole, mut count) = (name.to_owned(), 1);
-        while is_taken(&whole) {
+            |name: &String| self.indices.get(name).is_some_and(|index| self.ids.values().any(|bound| bound == index));
+        let (mut unique, mut count) = (name.to_owned(), 1);
+        while is_taken(&unique) {
             count += 1;
-            whole = format!("{name}#{count}");
+            unique = format!("{name}#{count}");
         }
-        let place = self.subject(&whole);
-        self.ids.insert(id.to_owned(), place);
-        place
+        let index = self.subject(&unique);
+        self.ids.insert(id.to_owned(), index);
+        index
     }
 
     /// The subject of a random id. An unknown id gets a name that consists of its kind and a number.
-    pub fn of(&mut self, kind: &str, id: &str) -> Place {
+    pub fn of(&mut self, kind: &str, id: &str) -> Index {
         self.known(id).unwrap_or_else(|| {
             let count = self.subjects.iter().filter(|name| name.starts_with(kind)).count() + 1;
             self.bind(id, &format!("{kind} {count}"))
@@ -194,32 +195,37 @@ impl Glossary {
     }
 
     /// The subject of a random id, if it has one.
-    pub fn known(&self, id: &str) -> Option<Place> {
+    pub fn known(&self, id: &str) -> Option<Index> {
         self.ids.get(id).copied()
     }
 
-    pub fn name(&self, place: Place) -> &str {
-        self.subjects.get(place).map_or("?", String::as_str)
+    pub fn name(&self, index: Index) -> &str {
+        self.subjects.get(index).map_or("?", String::as_str)
     }
 
     /// Replaces the ids in a text by names. Also returns all subjects that the text names, in the order of their
     /// indices.
-    pub fn translate(&self, text: &str) -> (String, Vec<Place>) {
-        let mut told = self.texts.iter().fold(text.to_owned(), |told, (text, by)| told.replace(text, by));
+    pub fn translate(&self, text: &str) -> (String, Vec<Index>) {
+        let mut output = self.texts.iter().fold(text.to_owned(), |output, (text, by)| output.replace(text, by));
         let mut about = Vec::new();
-        for (id, place) in &self.ids {
-            for at in occurrences(&told, id).into_iter().rev() {
-                told.replace_range(at..at + id.len(), self.name(*place));
-                about.push(*place);
+        for (id, index) in &self.ids {
+            // Replace from the end, so that the earlier offsets stay valid.
+            for at in occurrences(&output, id).into_iter().rev() {
+                output.replace_range(at..at + id.len(), self.name(*index));
+                about.push(*index);
             }
         }
-        about.extend((0..self.subjects.len()).filter(|place| !occurrences(&told, self.name(*place)).is_empty()));
+        about.extend((0..self.subjects.len()).filter(|index| !occurrences(&output, self.name(*index)).is_empty()));
         about.sort_unstable();
         about.dedup();
-        (told, about)
+        (output, about)
     }
 
     pub fn into_subjects(self) -> Vec<Subject> {
         self.subjects
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::NameTable as Glossary;

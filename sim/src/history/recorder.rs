@@ -1,4 +1,5 @@
-//! Records a history from what a world observes of its nodes: facts, rows, views and frames. It changes none of them.
+//! Builds a history from what the simulator observes of its nodes: log events, rows, views and frames. Recording
+//! changes none of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,15 +8,16 @@ use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::replica::Row;
 use symbolon_core::state::{CellId, View};
 use symbolon_engine::Failure;
-use symbolon_engine::history::{Cargo, Scribe};
+use symbolon_engine::history::{HistoryWriter, MessagePurpose};
 use symbolon_engine::report::skipped;
 use symbolon_engine::report::timeline::renumber_states;
 
-use super::carried::Spreading;
+use super::frames::ItemId;
 use super::{
-    Carried, Entry, Fate, Glossary, History, Holding, Item, Kind, Loss, Message, Opener, Place, Subject, names,
+    DeliveryOutcome, Entry, FrameDecoder, History, HistoryEvent, Index, ItemEvent, LossReason, Message,
+    MessageSummary, NameTable, ReplicatedItem, Subject, names,
 };
-use crate::plan::Verb;
+use crate::plan::StepAction;
 
 mod details;
 mod facts;
@@ -26,23 +28,23 @@ mod state;
 pub use details::MAX_TEXT_CHARS;
 
 pub struct Recorder {
-    book: Scribe,
-    names: Glossary,
-    opener: Option<Opener>,
+    writer: HistoryWriter,
+    names: NameTable,
+    decoder: Option<FrameDecoder>,
     /// Whether a merge is attributed only the items that a message of its peer contained. Otherwise it is attributed
     /// all new items of its replication channel.
     matches_senders: bool,
     ids: Vec<NodeId>,
     /// The step of the plan to which current events are attributed.
-    step: Option<Place>,
+    step: Option<Index>,
     /// The last step that sent a request or a command to a node.
-    asked: Option<Place>,
-    patience_ms: u64,
+    last_request: Option<Index>,
+    attribution_ms: u64,
     /// The message that is being delivered.
-    arriving: Option<Place>,
-    known: BTreeMap<Spreading, Place>,
+    arriving: Option<Index>,
+    known: BTreeMap<ItemId, Index>,
     /// The subject of each cell that was written. It is kept only while details are recorded.
-    cell_subjects: BTreeMap<CellId, Place>,
+    cell_subjects: BTreeMap<CellId, Index>,
     nodes: Vec<RecordedNode>,
     /// Present if details are recorded.
     inspector: Option<details::Inspector>,
@@ -51,7 +53,7 @@ pub struct Recorder {
 #[derive(Default)]
 struct RecordedNode {
     /// The node's last step, and the time until which its writes are attributed to that step.
-    lately: Option<(Place, u64)>,
+    recent_step: Option<(Index, u64)>,
     view: Option<Arc<View>>,
     incarnations: usize,
     /// Whether the present incarnation has requested a write.
@@ -59,31 +61,32 @@ struct RecordedNode {
     /// The number of the node's signing keys that were seen.
     keys: usize,
     /// For each item, the messages that brought it: one of each sender, the latest at the end.
-    brought: BTreeMap<Place, Vec<Place>>,
+    delivered_by: BTreeMap<Index, Vec<Index>>,
     /// The new items of the node's last view that no fact has been reported for.
-    fresh: Vec<Place>,
+    fresh: Vec<Index>,
     /// The new items of the node's last view that no merged message accounts for yet.
-    unattributed: Vec<Place>,
+    unattributed: Vec<Index>,
 }
 
 impl Recorder {
-    /// A recorder for nodes with these names and ids. Without an opener the content of messages is not recorded.
-    pub fn new(nodes: Vec<String>, ids: Vec<NodeId>, opener: Option<Opener>) -> Recorder {
-        let mut names = Glossary::default();
+    /// Creates a recorder for nodes with these names and IDs. Without a frame decoder, message contents are not
+    /// recorded.
+    pub fn new(nodes: Vec<String>, ids: Vec<NodeId>, decoder: Option<FrameDecoder>) -> Recorder {
+        let mut names = NameTable::default();
         for (id, name) in ids.iter().zip(&nodes) {
             names.replace(&format!("NodeId({id})"), name);
             names.replace(&id.to_string(), name);
         }
         Recorder {
-            book: Scribe::new(nodes),
+            writer: HistoryWriter::new(nodes),
             names,
-            matches_senders: opener.is_some(),
-            opener,
+            matches_senders: decoder.is_some(),
+            decoder,
             nodes: ids.iter().map(|_| RecordedNode::default()).collect(),
             ids,
             step: None,
-            asked: None,
-            patience_ms: 0,
+            last_request: None,
+            attribution_ms: 0,
             arriving: None,
             known: BTreeMap::new(),
             cell_subjects: BTreeMap::new(),
@@ -93,31 +96,31 @@ impl Recorder {
 
     /// Sets the true time of the next event. Events are no longer attributed to the previous step or message.
     pub fn at(&mut self, now_ms: u64) {
-        self.book.now_ms = now_ms;
+        self.writer.now_ms = now_ms;
         self.step = None;
         self.arriving = None;
     }
 
-    /// Sets how long after a step the writes of its node are attributed to it. Worlds need this if their calls take
-    /// time.
-    pub fn be_patient(&mut self, patience_ms: u64) {
-        self.patience_ms = patience_ms;
+    /// Sets how long after a step the writes of its node are attributed to it. This is needed in modes where calls
+    /// take time.
+    pub fn set_attribution_window(&mut self, window_ms: u64) {
+        self.attribution_ms = window_ms;
     }
 
     /// Records the content of messages, without changing which items the entries of merges are about.
-    pub fn summarize_messages(&mut self, opener: Opener) {
-        self.opener = Some(opener);
+    pub fn summarize_messages(&mut self, decoder: FrameDecoder) {
+        self.decoder = Some(decoder);
     }
 
     /// Gives a random id this name, or a similar one if the name is taken.
     pub fn name(&mut self, id: &str, name: &str) -> Subject {
-        let place = self.names.bind(id, name);
-        self.names.name(place).to_owned()
+        let index = self.names.bind(id, name);
+        self.names.name(index).to_owned()
     }
 
     /// The name of a random id, if it has one.
     pub fn known(&self, id: &str) -> Option<Subject> {
-        self.names.known(id).map(|place| self.names.name(place).to_owned())
+        self.names.known(id).map(|index| self.names.name(index).to_owned())
     }
 
     /// Replaces the ids in a text by names.
@@ -125,51 +128,55 @@ impl Recorder {
         self.names.translate(text).0
     }
 
-    pub fn entry(&mut self, node: Option<usize>, kind: Kind) {
-        self.book.entry(node, kind, Vec::new());
+    pub fn entry(&mut self, node: Option<usize>, kind: HistoryEvent) {
+        self.writer.entry(node, kind, Vec::new());
     }
 
     /// Records a step of the plan, and its subjects. Writes are attributed to this step until something else happens.
-    pub fn step(&mut self, node: Option<usize>, verb: &Verb, about: &[String]) {
+    pub fn step(&mut self, node: Option<usize>, verb: &StepAction, about: &[String]) {
         let about = about.iter().map(|name| self.names.subject(name)).collect();
-        let (title, fault, asked) = (verb.title(), verb.is_fault(), verb.is_asked());
-        self.step = asked.then_some(self.book.history.entries.len());
-        self.asked = self.step.or(self.asked);
+        let (title, fault, asked) = (verb.title(), verb.is_fault(), verb.can_be_refused());
+        self.step = asked.then_some(self.writer.history.entries.len());
+        self.last_request = self.step.or(self.last_request);
         // An operation can make several writes and still be refused, so only its result gets its title.
-        self.step.take_if(|_| matches!(verb, Verb::Perform(_)));
+        self.step.take_if(|_| matches!(verb, StepAction::Perform(_)));
         if let (Some(node), Some(step)) = (node, self.step) {
-            self.nodes[node].lately = Some((step, self.book.now_ms + self.patience_ms));
+            self.nodes[node].recent_step = Some((step, self.writer.now_ms + self.attribution_ms));
         }
-        self.book.entry(node, Kind::Step { title, fault, asked }, about);
+        self.writer.entry(node, HistoryEvent::Step { title, fault, asked }, about);
     }
 
     /// The last step that sent a request or a command to a node.
-    pub fn last_asked(&self) -> Option<Place> {
-        self.asked
+    pub fn last_asked(&self) -> Option<Index> {
+        self.last_request
     }
 
     /// Marks that the answer to this step has arrived. Results that are recorded now belong to the step.
-    pub fn resume(&mut self, step: Option<Place>) {
+    pub fn resume(&mut self, step: Option<Index>) {
         self.step = step;
     }
 
-    /// Records that a caller got what they asked for, unless the result of the step has an entry already.
-    pub fn went_well(&mut self, node: usize) {
+    /// Records that the current step succeeded, unless its result already has an entry.
+    pub fn succeeded(&mut self, node: usize) {
         let Some(step) = self.step else { return };
         let is_result = |entry: &Entry| match &entry.kind {
-            Kind::Changed { step: of, .. } | Kind::Answer { step: of, .. } => *of == Some(step),
+            HistoryEvent::Changed { step: of, .. } | HistoryEvent::Answer { step: of, .. } => *of == Some(step),
             _ => false,
         };
-        let is_told = self.book.history.entries.iter().skip(step).any(is_result);
-        if let Some(what) = self.title(step).filter(|_| !is_told).map(str::to_owned) {
-            self.book.entry(Some(node), Kind::Answer { what, step: Some(step) }, Vec::new());
+        let is_recorded = self.writer.history.entries.iter().skip(step).any(is_result);
+        if let Some(what) = self.title(step).filter(|_| !is_recorded).map(str::to_owned) {
+            self.writer.entry(Some(node), HistoryEvent::Answer { what, step: Some(step) }, Vec::new());
         }
     }
 
     /// Records the result of a step, and its subjects.
     pub fn answer(&mut self, node: usize, what: String, about: &[String]) {
         let about = about.iter().map(|name| self.names.subject(name)).collect();
-        self.book.entry(Some(node), Kind::Answer { what, step: self.step.or(self.asked_lately(node)) }, about);
+        self.writer.entry(
+            Some(node),
+            HistoryEvent::Answer { what, step: self.step.or(self.recent_step(node)) },
+            about,
+        );
     }
 
     /// Records that a process started, and the view that it read from its disk.
@@ -178,247 +185,258 @@ impl Recorder {
         let id = ReplicaId { node: identity.node, incarnation: identity.incarnation };
         self.nodes[node].incarnations += 1;
         let name = match self.nodes[node].incarnations {
-            1 => self.book.history.node(node).to_owned(),
-            incarnation => format!("{}/incarnation {incarnation}", self.book.history.node(node)),
+            1 => self.writer.history.node(node).to_owned(),
+            incarnation => format!("{}/incarnation {incarnation}", self.writer.history.node(node)),
         };
         self.names.replace(&id.to_string(), &name);
         self.nodes[node].has_written = false;
         self.inspect_start(node, id);
-        self.lose(node, view);
+        self.record_lost_items(node, view);
         self.nodes[node].view = None;
-        self.nodes[node].brought.clear();
+        self.nodes[node].delivered_by.clear();
         self.published(node, view);
         self.nodes[node].fresh.clear();
-        self.entry(Some(node), Kind::Up { kept });
+        self.entry(Some(node), HistoryEvent::Up { kept });
     }
 
     /// Records that a node has the identity of another one from now on.
     pub fn impersonates(&mut self, node: usize, id: NodeId) {
-        if let (Some(opener), Some(of)) = (&mut self.opener, self.ids.iter().position(|known| *known == id)) {
-            opener.impersonates(node, of);
+        if let (Some(decoder), Some(of)) = (&mut self.decoder, self.ids.iter().position(|known| *known == id)) {
+            decoder.impersonates(node, of);
         }
         self.ids[node] = id;
     }
 
     pub fn is_up(&self, node: usize) -> bool {
-        self.book.is_up(node)
+        self.writer.is_up(node)
     }
 
     /// Records that a process ended. Nothing is recorded if the node was down already.
     pub fn down(&mut self, node: usize) {
         self.inspect_end(node);
-        if self.book.holds(node, None) {
-            self.entry(Some(node), Kind::Down);
+        if self.writer.set_state(node, None) {
+            self.entry(Some(node), HistoryEvent::Down);
         }
     }
 
     /// Records the digest of a node's state, for nodes whose views cannot be observed. `Some(None)` means that the node
     /// is down, and `None` records nothing.
-    pub fn holds(&mut self, node: usize, digest: Option<Option<&str>>) {
+    pub fn set_digest(&mut self, node: usize, digest: Option<Option<&str>>) {
         if let Some(digest) = digest {
-            self.book.holds(node, digest.map(|digest| *blake3::hash(digest.as_bytes()).as_bytes()));
+            self.writer.set_state(node, digest.map(|digest| *blake3::hash(digest.as_bytes()).as_bytes()));
         }
     }
 
-    pub fn sent(&mut self, from: usize, to: usize, frame: &[u8], answers: Option<Place>) -> Place {
-        let opened = self.opener.as_ref().map(|opener| opener.open(from, to, frame));
-        let unopened = || (Carried { what: "message".into(), cargo: Cargo::Question, items: Vec::new() }, Vec::new());
-        let (mut carried, spreading) = opened.unwrap_or_else(unopened);
-        carried.items = spreading.iter().flat_map(|one| self.items_in(*one)).collect();
+    pub fn sent(&mut self, from: usize, to: usize, frame: &[u8], answers: Option<Index>) -> Index {
+        let opened = self.decoder.as_ref().map(|decoder| decoder.open(from, to, frame));
+        let unopened = || {
+            (
+                MessageSummary { what: "message".into(), cargo: MessagePurpose::Question, items: Vec::new() },
+                Vec::new(),
+            )
+        };
+        let (mut carried, item_ids) = opened.unwrap_or_else(unopened);
+        carried.items = item_ids.iter().flat_map(|one| self.items_in(*one)).collect();
         carried.items.sort_unstable();
         carried.items.dedup();
-        self.book.sent((from, to), carried, answers)
+        self.writer.sent((from, to), carried, answers)
     }
 
     /// Records that a message is sent once more, perhaps to another node.
-    pub fn again(&mut self, message: Place, to: usize) -> Place {
-        self.book.again(message, to)
+    pub fn duplicate(&mut self, message: Index, to: usize) -> Index {
+        self.writer.duplicate(message, to)
     }
 
     /// Records that a byte of a message was altered.
-    pub fn corrupt(&mut self, message: Place) {
+    pub fn corrupt(&mut self, message: Index) {
         self.set_corrupt(message, true);
     }
 
     /// Records whether a message was altered.
-    pub fn set_corrupt(&mut self, message: Place, corrupt: bool) {
-        if let Some(message) = self.book.history.messages.get_mut(message) {
+    pub fn set_corrupt(&mut self, message: Index, corrupt: bool) {
+        if let Some(message) = self.writer.history.messages.get_mut(message) {
             message.corrupt = corrupt;
         }
     }
 
     /// A recorded message. `None` if the history was full when the message was sent.
-    pub fn message(&self, message: Place) -> Option<&Message> {
-        self.book.history.messages.get(message)
+    pub fn message(&self, message: Index) -> Option<&Message> {
+        self.writer.history.messages.get(message)
     }
 
     /// Records that the receiver rejected a message. This has no effect unless the message has arrived.
-    pub fn refuse(&mut self, message: Place, reason: &'static str) {
-        if let Some(message) = self.book.history.messages.get_mut(message)
-            && let Fate::Arrived { at_ms, after } = message.fate
+    pub fn refuse(&mut self, message: Index, reason: &'static str) {
+        if let Some(message) = self.writer.history.messages.get_mut(message)
+            && let DeliveryOutcome::Arrived { at_ms, after } = message.fate
         {
-            message.fate = Fate::Refused { at_ms, after, reason };
+            message.fate = DeliveryOutcome::Refused { at_ms, after, reason };
         }
     }
 
     /// Attributes a rejection to the last of these messages that `from` sent. If the receiver could not identify the
     /// sender, only a corrupted message qualifies.
-    pub fn refuse_one_of(&mut self, arrived: &[Place], from: Option<NodeId>, reason: &'static str) {
+    pub fn refuse_one_of(&mut self, arrived: &[Index], from: Option<NodeId>, reason: &'static str) {
         let qualifies = |message: &Message| {
             let is_sender = from.map_or(message.corrupt, |from| self.ids[message.from] == from);
-            is_sender && matches!(message.fate, Fate::Arrived { .. })
+            is_sender && matches!(message.fate, DeliveryOutcome::Arrived { .. })
         };
         if let Some(message) = arrived.iter().rfind(|message| self.message(**message).is_some_and(qualifies)) {
             self.refuse(*message, reason);
         }
     }
 
-    pub fn lost(&mut self, message: Place, loss: Loss) {
-        self.book.lost(message, loss);
+    pub fn lost(&mut self, message: Index, loss: LossReason) {
+        self.writer.lost(message, loss);
     }
 
     /// Records that a message is delivered. It causes what happens until the next call of [`Recorder::at`].
-    pub fn arrived(&mut self, message: Place) {
-        self.book.arrived(message);
-        let Some(arrived) = self.book.history.messages.get(message) else { return };
+    pub fn arrived(&mut self, message: Index) {
+        self.writer.arrived(message);
+        let Some(arrived) = self.writer.history.messages.get(message) else { return };
         self.arriving = Some(message);
         for item in arrived.carried.items.iter().filter(|_| !arrived.corrupt) {
-            let brought = self.nodes[arrived.to].brought.entry(*item).or_default();
-            brought.retain(|former| self.book.history.messages[*former].from != arrived.from);
+            let brought = self.nodes[arrived.to].delivered_by.entry(*item).or_default();
+            brought.retain(|former| self.writer.history.messages[*former].from != arrived.from);
             brought.push(message);
         }
     }
 
-    /// Records that links are cut, each in one direction. Returns the number of the cut, for [`Recorder::mended`].
+    /// Records that links are cut, each in one direction. Returns the number of the cut, for [`Recorder::healed`].
     pub fn cut(&mut self, node: Option<usize>, links: Vec<(usize, usize)>) -> u64 {
-        self.book.cut(node, links)
+        self.writer.cut(node, links)
     }
 
     /// Records that a cut ends. `None` ends all cuts.
-    pub fn mended(&mut self, cut: Option<u64>) {
-        self.entry(None, Kind::Mended { cut });
+    pub fn healed(&mut self, cut: Option<u64>) {
+        self.entry(None, HistoryEvent::Mended { cut });
     }
 
     /// Records that the last request or command to a node failed, after the caller had waited for it.
-    pub fn at_last_in_vain(&mut self, why: &str) {
-        self.step = self.asked;
-        self.in_vain(why);
+    pub fn last_request_failed(&mut self, why: &str) {
+        self.step = self.last_request;
+        self.no_effect(why);
     }
 
     /// Records that the step which has just begun was not attempted.
     pub fn skipped(&mut self, why: &str) {
-        self.step = self.book.history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Step { .. }));
-        self.in_vain(&format!("{}{why}", skipped::PREFIX));
+        self.step =
+            self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
+        self.no_effect(&format!("{}{why}", skipped::PREFIX));
     }
 
     /// Records that the current step had no effect.
-    pub fn in_vain(&mut self, why: &str) {
-        let Some((step, entry)) = self.step.and_then(|step| Some((step, self.book.history.entries.get(step)?)))
+    pub fn no_effect(&mut self, why: &str) {
+        let Some((step, entry)) = self.step.and_then(|step| Some((step, self.writer.history.entries.get(step)?)))
         else {
             return;
         };
-        let again = |last: &Entry| matches!(&last.kind, Kind::Vain { step: known, .. } if *known == step);
-        if self.book.history.entries.last().is_some_and(again) {
+        let again = |last: &Entry| matches!(&last.kind, HistoryEvent::Vain { step: known, .. } if *known == step);
+        if self.writer.history.entries.last().is_some_and(again) {
             return;
         }
         let (node, about) = (entry.node, entry.about.clone());
         let what = self.title(step).unwrap_or_default().to_owned();
         let why = self.translate(why);
-        self.book.entry(node, Kind::Vain { what, why, step }, about);
+        self.writer.entry(node, HistoryEvent::Vain { what, why, step }, about);
     }
 
-    fn title(&self, step: Place) -> Option<&str> {
-        match &self.book.history.entries.get(step)?.kind {
-            Kind::Step { title, .. } => Some(title),
+    fn title(&self, step: Index) -> Option<&str> {
+        match &self.writer.history.entries.get(step)?.kind {
+            HistoryEvent::Step { title, .. } => Some(title),
             _ => None,
         }
     }
 
     /// Records how far a clock is from the true time.
     pub fn clock(&mut self, node: usize, offset_ms: i64, jumped: bool) {
-        self.entry(Some(node), Kind::Clock { offset_ms, jumped });
+        self.entry(Some(node), HistoryEvent::Clock { offset_ms, jumped });
     }
 
     /// Records what a node writes to its disk. Ops, revocations and records that are new in these rows were made by
     /// that node.
     pub fn wrote(&mut self, node: usize, rows: &[Row]) {
-        self.step = self.step.or(self.asked_lately(node));
-        items::wrote(self, node, rows);
+        self.step = self.step.or(self.recent_step(node));
+        items::record_write(self, node, rows);
         self.inspect_write(node, rows);
         self.nodes[node].has_written = true;
     }
 
     /// Records the failure that ended the run.
     pub fn failed(&mut self, failure: &Failure) {
-        self.book.now_ms = failure.at_ms;
+        self.writer.now_ms = failure.at_ms;
         let (what, items) = self.names.name_items(&failure.what);
         let (what, mut about) = self.names.translate(&what);
         let what = names::without_ids(&what);
-        about.extend(items.iter().flat_map(|item| self.book.history.items[*item].about.iter().copied()));
-        self.book.history.failed = items;
+        about.extend(items.iter().flat_map(|item| self.writer.history.items[*item].about.iter().copied()));
+        self.writer.history.failed = items;
         if about.is_empty() {
-            about = self.under_way();
+            about = self.current_subjects();
         }
         if about.is_empty() {
-            self.book.history.failed = self.unspread();
+            self.writer.history.failed = self.partly_replicated();
         }
-        self.book.entry(failure.node, Kind::Failed { check: failure.check, what }, about);
+        self.writer.entry(failure.node, HistoryEvent::Failed { check: failure.check, what }, about);
     }
 
-    /// The subjects of the last step that was no fault, if it happened at this very time.
-    fn under_way(&self) -> Vec<Place> {
-        let last =
-            self.book.history.entries.iter().rfind(|entry| matches!(entry.kind, Kind::Step { fault: false, .. }));
-        last.filter(|step| step.at_ms == self.book.now_ms).map_or(Vec::new(), |step| step.about.clone())
+    /// The subjects of the last step that was not a fault, if that step happened at the current time.
+    fn current_subjects(&self) -> Vec<Index> {
+        let last = self
+            .writer
+            .history
+            .entries
+            .iter()
+            .rfind(|entry| matches!(entry.kind, HistoryEvent::Step { fault: false, .. }));
+        last.filter(|step| step.at_ms == self.writer.now_ms).map_or(Vec::new(), |step| step.about.clone())
     }
 
     /// The last step at a node, as long as the writes of the node are attributed to it.
-    fn asked_lately(&self, node: usize) -> Option<Place> {
-        self.nodes[node].lately.filter(|(_, until_ms)| self.book.now_ms < *until_ms).map(|(step, _)| step)
+    fn recent_step(&self, node: usize) -> Option<Index> {
+        self.nodes[node].recent_step.filter(|(_, until_ms)| self.writer.now_ms < *until_ms).map(|(step, _)| step)
     }
 
     /// The items that some running nodes hold and others lack.
-    fn unspread(&self) -> Vec<Place> {
-        let here = self.book.history.entries.len();
+    fn partly_replicated(&self) -> Vec<Index> {
+        let here = self.writer.history.entries.len();
         let up: Vec<usize> = (0..self.ids.len()).filter(|node| self.is_up(*node)).collect();
-        let holders = |item: &Item| up.iter().filter(|node| item.is_held(**node, here)).count();
-        let partly = |item: &Item| !item.is_record && (1..up.len()).contains(&holders(item));
-        (0..self.book.history.items.len()).filter(|place| partly(&self.book.history.items[*place])).collect()
+        let holders = |item: &ReplicatedItem| up.iter().filter(|node| item.is_held(**node, here)).count();
+        let partly = |item: &ReplicatedItem| !item.is_record && (1..up.len()).contains(&holders(item));
+        (0..self.writer.history.items.len()).filter(|index| partly(&self.writer.history.items[*index])).collect()
     }
 
     pub fn finish(mut self) -> History {
-        self.book.history.subjects = self.names.into_subjects();
-        renumber_states(&mut self.book.history);
-        self.book.history
+        self.writer.history.subjects = self.names.into_subjects();
+        renumber_states(&mut self.writer.history);
+        self.writer.history
     }
 
     /// The accepted messages that carried an item to a node: the latest of each sender, in order of arrival.
-    fn carriers(&self, node: usize, item: Place) -> impl Iterator<Item = Place> + '_ {
-        let messages = self.nodes[node].brought.get(&item).into_iter().flatten().copied();
-        messages.filter(|message| !matches!(self.book.history.messages[*message].fate, Fate::Refused { .. }))
+    fn carriers(&self, node: usize, item: Index) -> impl Iterator<Item = Index> + '_ {
+        let messages = self.nodes[node].delivered_by.get(&item).into_iter().flatten().copied();
+        messages
+            .filter(|message| !matches!(self.writer.history.messages[*message].fate, DeliveryOutcome::Refused { .. }))
     }
 
     /// Attributes a node's new items to the messages of the peer whose data it has merged.
-    fn attribute(&mut self, node: usize, from: usize, way: u8) {
-        for place in std::mem::take(&mut self.nodes[node].unattributed) {
+    fn attribute(&mut self, node: usize, from: usize, channel: u8) {
+        for index in std::mem::take(&mut self.nodes[node].unattributed) {
             let message =
-                self.carriers(node, place).find(|message| self.book.history.messages[*message].from == from);
-            let item = &mut self.book.history.items[place];
-            let is_merged = message.is_some() && item.way == way && item.author != node && !item.is_record;
-            match item.spread.iter_mut().rfind(|holding| holding.node == node) {
-                Some(holding) if is_merged => holding.message = message,
-                _ => self.nodes[node].unattributed.push(place),
+                self.carriers(node, index).find(|message| self.writer.history.messages[*message].from == from);
+            let item = &mut self.writer.history.items[index];
+            let is_merged = message.is_some() && item.way == channel && item.author != node && !item.is_record;
+            match item.spread.iter_mut().rfind(|event| event.node == node) {
+                Some(event) if is_merged => event.message = message,
+                _ => self.nodes[node].unattributed.push(index),
             }
         }
     }
 
-    fn hold(&mut self, node: usize, item: Place, held: bool) {
-        let (at_ms, after) = (self.book.now_ms, self.book.history.entries.len());
+    fn record_item_event(&mut self, node: usize, item: Index, held: bool) {
+        let (at_ms, after) = (self.writer.now_ms, self.writer.history.entries.len());
         let message = self.carriers(node, item).next().filter(|_| held);
-        if let Some(item) = self.book.history.items.get_mut(item) {
+        if let Some(item) = self.writer.history.items.get_mut(item) {
             // A record is applied on arrival. Other items get their message when the node reports the merge.
             let message = message.filter(|_| item.is_record && item.author != node);
-            item.spread.push(Holding { node, at_ms, after, message, held });
+            item.spread.push(ItemEvent { node, at_ms, after, message, held });
         }
     }
 }

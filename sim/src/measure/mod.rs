@@ -1,8 +1,8 @@
-//! Measures a healthy cluster of core mode: how long a change takes until every node has it, and how long a
-//! revocation takes until every node refuses the token. All times are true time. The result is a table and a picture;
-//! nothing is judged.
+//! Measures replication latency in a healthy cluster in core mode: how long until every node has a change, and how
+//! long until every node rejects a revoked token. All times are simulated. The results are printed as a table and
+//! optionally a chart, and are not compared with any goal.
 
-mod picture;
+mod chart;
 mod plan;
 mod probe;
 
@@ -13,10 +13,10 @@ use anyhow::{Context, Result};
 use clap::Args;
 use serde::Serialize;
 
+use crate::modes::core_mode;
 use crate::numbers::quantile;
-use crate::report::{out, remark};
-use crate::worlds::core_mode;
-use symbolon_engine::cli::Ended;
+use crate::report::{out, print_note};
+use symbolon_engine::cli::CommandStatus;
 
 /// The options of the measurement.
 #[derive(Args)]
@@ -40,7 +40,7 @@ pub struct MeasureOptions {
 
 /// All samples of one cluster size at one rate of loss, sorted.
 #[derive(Debug, Serialize)]
-struct Row {
+struct LatencyRow {
     what: &'static str,
     nodes: u64,
     loss_percent: u64,
@@ -52,12 +52,12 @@ struct Row {
     max_ms: u64,
 }
 
-impl Row {
-    fn new(what: &'static str, nodes: u64, loss_percent: u64, mut samples_ms: Vec<u64>) -> Row {
+impl LatencyRow {
+    fn new(what: &'static str, nodes: u64, loss_percent: u64, mut samples_ms: Vec<u64>) -> LatencyRow {
         samples_ms.sort_unstable();
         let at = |share| quantile(&samples_ms, share).unwrap_or_default();
         let (p50_ms, p99_ms, max_ms) = (at(0.5), at(0.99), at(1.0));
-        Row { what, nodes, loss_percent, samples: samples_ms.len(), p50_ms, p99_ms, max_ms, samples_ms }
+        LatencyRow { what, nodes, loss_percent, samples: samples_ms.len(), p50_ms, p99_ms, max_ms, samples_ms }
     }
 }
 
@@ -65,40 +65,40 @@ impl Row {
 ///
 /// # Errors
 /// If the picture cannot be written.
-pub fn measure(arguments: &MeasureOptions) -> Result<Ended> {
+pub fn measure(arguments: &MeasureOptions) -> Result<CommandStatus> {
     let mut rows = Vec::new();
     for &nodes in &arguments.nodes {
         for loss_percent in [0, 1] {
-            remark(&format!("{nodes} nodes, {loss_percent} % loss …"));
+            print_note(&format!("{nodes} nodes, {loss_percent} % loss …"));
             let (mut changes_ms, mut revocations_ms) = (Vec::new(), Vec::new());
             for run in 0..arguments.runs {
                 let plan = plan::plan(nodes as usize, loss_percent, arguments.changes, run);
-                let mut probe = probe::SpreadProbe::default();
+                let mut probe = probe::ReplicationProbe::default();
                 if let Some(failure) = core_mode::watch(&plan, &mut probe).failure {
-                    let told = format!("{}: {}", failure.check, failure.what);
-                    writeln!(out(), "{nodes} nodes, {loss_percent} % loss, run {run}: {told}")?;
-                    return Ok(Ended::Badly);
+                    let message = format!("{}: {}", failure.check, failure.what);
+                    writeln!(out(), "{nodes} nodes, {loss_percent} % loss, run {run}: {message}")?;
+                    return Ok(CommandStatus::Badly);
                 }
                 changes_ms.extend(probe.changes_ms());
                 revocations_ms.extend(probe.revocations_ms());
             }
-            rows.push(Row::new("change", nodes, loss_percent, changes_ms));
-            rows.push(Row::new("revocation", nodes, loss_percent, revocations_ms));
+            rows.push(LatencyRow::new("change", nodes, loss_percent, changes_ms));
+            rows.push(LatencyRow::new("revocation", nodes, loss_percent, revocations_ms));
         }
     }
     rows.sort_by_key(|row| (row.what, row.nodes, row.loss_percent));
     if let Some(file) = &arguments.svg {
-        std::fs::write(file, picture::draw(&rows)).with_context(|| file.display().to_string())?;
+        std::fs::write(file, chart::draw(&rows)).with_context(|| file.display().to_string())?;
     }
     if arguments.json {
         writeln!(out(), "{}", serde_json::to_string_pretty(&rows)?)?;
     } else {
-        table(&rows)?;
+        print_table(&rows)?;
     }
-    Ok(Ended::Well)
+    Ok(CommandStatus::Well)
 }
 
-fn table(rows: &[Row]) -> std::io::Result<()> {
+fn print_table(rows: &[LatencyRow]) -> std::io::Result<()> {
     for (what, title) in [
         ("change", "Change propagation: time from the response until the change is visible on every node"),
         ("revocation", "Revocation propagation: time from the response until every node rejects the token"),
@@ -108,7 +108,7 @@ fn table(rows: &[Row]) -> std::io::Result<()> {
             "\n{title}\n\n| nodes | loss | samples | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|---|"
         )?;
         for row in rows.iter().filter(|row| row.what == what) {
-            let Row { nodes, loss_percent, samples, p50_ms, p99_ms, max_ms, .. } = row;
+            let LatencyRow { nodes, loss_percent, samples, p50_ms, p99_ms, max_ms, .. } = row;
             writeln!(out(), "| {nodes} | {loss_percent} % | {samples} | {p50_ms} | {p99_ms} | {max_ms} |")?;
         }
     }

@@ -8,11 +8,11 @@ use symbolon_core::replica::CallId;
 use symbolon_core::state::{EntryId, Scope, View};
 
 use crate::checks::{Check, Moment, Observation};
-use crate::plan::{Verb, What};
+use crate::plan::{PlanItem, StepAction};
 
 /// The times of all measured changes and revocations.
 #[derive(Default)]
-pub(super) struct SpreadProbe {
+pub(super) struct ReplicationProbe {
     /// The index of the first act of the plan that no call has been matched with.
     next: usize,
     calls: BTreeMap<CallId, usize>,
@@ -21,46 +21,46 @@ pub(super) struct SpreadProbe {
 }
 
 struct WatchedChange {
-    subject: Probed,
-    told_ms: Option<u64>,
+    subject: ProbeSubject,
+    responded_ms: Option<u64>,
     /// The nodes that do not have the change yet.
     missing: BTreeSet<usize>,
-    everywhere_ms: Option<u64>,
+    replicated_ms: Option<u64>,
 }
 
-enum Probed {
+enum ProbeSubject {
     Scope(String),
     Token(EntryId),
 }
 
-impl Probed {
-    fn is_shown(&self, view: &View) -> bool {
+impl ProbeSubject {
+    fn is_visible(&self, view: &View) -> bool {
         match self {
-            Probed::Scope(name) => view.get::<Scope>(name).is_some(),
-            Probed::Token(id) => view.entries.contains(id),
+            ProbeSubject::Scope(name) => view.get::<Scope>(name).is_some(),
+            ProbeSubject::Token(id) => view.entries.contains(id),
         }
     }
 }
 
-impl SpreadProbe {
+impl ReplicationProbe {
     /// The times from the answer until all nodes had the change. A time is 0 if the answer came last.
-    fn samples(&self, wanted: impl Fn(&Probed) -> bool) -> Vec<u64> {
+    fn samples(&self, wanted: impl Fn(&ProbeSubject) -> bool) -> Vec<u64> {
         let wanted = self.watched.iter().filter(|watched| wanted(&watched.subject));
-        wanted.filter_map(|watched| Some(watched.everywhere_ms?.saturating_sub(watched.told_ms?))).collect()
+        wanted.filter_map(|watched| Some(watched.replicated_ms?.saturating_sub(watched.responded_ms?))).collect()
     }
 
     pub(super) fn changes_ms(&self) -> Vec<u64> {
-        self.samples(|subject| matches!(subject, Probed::Scope(_)))
+        self.samples(|subject| matches!(subject, ProbeSubject::Scope(_)))
     }
 
     pub(super) fn revocations_ms(&self) -> Vec<u64> {
-        self.samples(|subject| matches!(subject, Probed::Token(_)))
+        self.samples(|subject| matches!(subject, ProbeSubject::Token(_)))
     }
 
     /// The scope or token that the step beginning now on this node changes. `None` if the step is not measured.
-    fn subject(&mut self, moment: Moment<'_>) -> Option<Probed> {
+    fn subject(&mut self, moment: Moment<'_>) -> Option<ProbeSubject> {
         while let Some(act) = moment.plan.acts.get(self.next) {
-            let What::Step(step) = &act.what else { return None };
+            let PlanItem::Step(step) = &act.what else { return None };
             let at_ms = step.at.map_or(0, |at| at.ms());
             if at_ms > moment.at_ms {
                 return None;
@@ -68,8 +68,8 @@ impl SpreadProbe {
             self.next += 1;
             if at_ms == moment.at_ms && step.on.names(moment.name()) {
                 return match &step.verb {
-                    Verb::DefineScope(define) => Some(Probed::Scope(define.scope.clone())),
-                    Verb::Revoke(revoke) => self.tokens.get(&revoke.token).copied().map(Probed::Token),
+                    StepAction::DefineScope(define) => Some(ProbeSubject::Scope(define.scope.clone())),
+                    StepAction::Revoke(revoke) => self.tokens.get(&revoke.token).copied().map(ProbeSubject::Token),
                     _ => None,
                 };
             }
@@ -78,7 +78,7 @@ impl SpreadProbe {
     }
 }
 
-impl Check for SpreadProbe {
+impl Check for ReplicationProbe {
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Issued(minted) => {
@@ -88,19 +88,19 @@ impl Check for SpreadProbe {
                 if let Some(subject) = self.subject(moment) {
                     self.calls.insert(*call, self.watched.len());
                     let missing = (0..moment.plan.nodes.len()).collect();
-                    self.watched.push(WatchedChange { subject, told_ms: None, missing, everywhere_ms: None });
+                    self.watched.push(WatchedChange { subject, responded_ms: None, missing, replicated_ms: None });
                 }
             }
             Observation::Answered { call, .. } => {
                 if let Some(watched) = self.calls.remove(call) {
-                    self.watched[watched].told_ms = Some(moment.at_ms);
+                    self.watched[watched].responded_ms = Some(moment.at_ms);
                 }
             }
             Observation::Published { after, .. } => {
                 let open = self.watched.iter_mut().filter(|one| one.missing.contains(&moment.node));
-                for one in open.filter(|one| one.subject.is_shown(after)) {
+                for one in open.filter(|one| one.subject.is_visible(after)) {
                     one.missing.remove(&moment.node);
-                    one.everywhere_ms = one.missing.is_empty().then_some(moment.at_ms);
+                    one.replicated_ms = one.missing.is_empty().then_some(moment.at_ms);
                 }
             }
             _ => {}

@@ -1,4 +1,4 @@
-//! Decodes the rows of a batch that is on its way to a disk. This module judges nothing.
+//! Decodes the rows of a batch that is being written to disk, for the reference model and the checks.
 
 use std::cell::OnceCell;
 
@@ -8,11 +8,11 @@ use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_core::state::{CellId, Value};
 use symbolon_core::wire::row;
 
-/// A batch whose cells are decoded once, when somebody asks for them.
+/// A write batch whose cells are decoded lazily, at most once.
 pub struct Batch<'a> {
     rows: &'a [Row],
     /// The encrypted cells of the batch, decrypted.
-    clear: Vec<Row>,
+    decrypted: Vec<Row>,
     cells: OnceCell<Vec<(CellId, Cell<Value>)>>,
 }
 
@@ -20,7 +20,11 @@ impl<'a> Batch<'a> {
     /// Wraps the rows that a node wrote, and decrypts its encrypted cells with the node's keys.
     pub fn new(rows: &'a [Row], keys: &IdentityKeys, crypto: &Crypto) -> Batch<'a> {
         let cells = rows.iter().filter(|row| row.table == Table::Cells);
-        Batch { rows, clear: cells.filter_map(|row| keys.clear_row(crypto, row)).collect(), cells: OnceCell::new() }
+        Batch {
+            rows,
+            decrypted: cells.filter_map(|row| keys.clear_row(crypto, row)).collect(),
+            cells: OnceCell::new(),
+        }
     }
 
     pub fn rows(&self) -> &'a [Row] {
@@ -29,7 +33,7 @@ impl<'a> Batch<'a> {
 
     /// All cells that the batch writes.
     pub fn cells(&self) -> &[(CellId, Cell<Value>)] {
-        self.cells.get_or_init(|| cells(self.rows).chain(cells(&self.clear)).collect())
+        self.cells.get_or_init(|| cells(self.rows).chain(cells(&self.decrypted)).collect())
     }
 }
 

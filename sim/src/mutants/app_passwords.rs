@@ -1,10 +1,10 @@
-//! Planted bugs in app passwords.
+//! Mutants in app passwords.
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::InWhole;
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::InWhole;
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("app-password-never-expires", Core(AppPasswordNeverExpires), InWhole(plan!("regressions/app-passwords")))

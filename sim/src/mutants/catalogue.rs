@@ -1,15 +1,15 @@
-//! The catalogue of planted bugs: what each one does, the source of the rule that it breaks, and a run in which a
-//! check notices it.
+//! The catalogue of mutants: what each one does, the source of the rule that it violates, and a run in which a check
+//! detects it.
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
-use super::member::{CatalogueEntry, bug};
+use super::entry::DetectionMethod::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
+use super::entry::{CatalogueEntry, bug};
 use super::{
     api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, imports,
     invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings, storage,
 };
-use crate::worlds::core_mode::Planted::{self, Core};
+use crate::modes::core_mode::ActiveMutant::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,
@@ -35,7 +35,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     storage::BUGS,
 ];
 
-/// All planted bugs.
+/// All mutants.
 pub const CATALOGUE: &[CatalogueEntry] = &{
     let mut all = [GENERAL[0]; count(PARTS)];
     let (mut part, mut filled) = (0, 0);
@@ -54,7 +54,7 @@ const fn count(parts: &[&[CatalogueEntry]]) -> usize {
     }
 }
 
-/// The bugs of areas that have no file of their own.
+/// The mutants in areas that have no file of their own.
 const GENERAL: &[CatalogueEntry] = &[
     bug("no-full-sync", Core(NoFullSync), BySeeds(1))
         .does("A peer that missed purged tombstones gets no full sync, so it receives changes but not removals.")
@@ -495,19 +495,19 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("deny-loses", Core(DenyLoses), BySeeds(8))
         .does("Deleting a client only removes it, so a concurrent edit restores it.")
         .breaks("design: deny wins"),
-    bug("send-before-durable", Planted::SendBeforeDurable, BySeeds(0))
+    bug("send-before-durable", ActiveMutant::SendBeforeDurable, BySeeds(0))
         .does("A write counts as durable before it is on the disk.")
         .breaks("design: durability"),
-    bug("lose-writes", Planted::LoseWrites, BySeeds(0))
+    bug("lose-writes", ActiveMutant::LoseWrites, BySeeds(0))
         .does("The disk acknowledges some writes and loses them.")
         .breaks("design: the store"),
-    bug("rewind-entropy", Planted::RewindEntropy, BySeeds(131))
+    bug("rewind-entropy", ActiveMutant::RewindEntropy, BySeeds(131))
         .does("A node whose disk was replaced generates the same random numbers again.")
         .breaks("design: randomness"),
-    bug("pin-strangers", Planted::PinStrangers, BySeeds(0))
+    bug("pin-strangers", ActiveMutant::PinStrangers, BySeeds(0))
         .does("Members pin a node that was never invited.")
         .breaks("guarantee: messages from unknown nodes have no effect"),
-    bug("panic-in-task", Planted::PanicInTask, ByTurmoilSeeds(0))
+    bug("panic-in-task", ActiveMutant::PanicInTask, ByTurmoilSeeds(0))
         .does("A node's detached task panics, and the runtime hides the panic.")
         .breaks("guarantee: a node never panics"),
     bug("digest-of-keys-alone", Core(DigestOfKeysAlone), BySeeds(3))

@@ -2,11 +2,11 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{self, ByTurmoilSeeds, InWhole};
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::{self, ByTurmoilSeeds, InWhole};
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
-const PLAN: Noticed = InWhole(plan!("regressions/forward-auth"));
+const PLAN: DetectionMethod = InWhole(plan!("regressions/forward-auth"));
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("site-cookie-outlives-session", Core(SiteCookieOutlivesSession), PLAN)

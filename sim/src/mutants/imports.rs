@@ -2,9 +2,9 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::InWhole;
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::InWhole;
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("import-restores-user", Core(ImportRestoresUser), InWhole(plan!("regressions/import-repeated")))

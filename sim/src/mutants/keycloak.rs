@@ -1,10 +1,10 @@
-//! Planted bugs in the compatibility with Keycloak, and in claim mappings.
+//! Mutants in Keycloak compatibility and claim mappings.
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{ByTurmoilSeeds, InWhole};
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::{ByTurmoilSeeds, InWhole};
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("realm-issuer-ignored", Core(RealmIssuerIgnored), InWhole(plan!("regressions/keycloak-urls")))

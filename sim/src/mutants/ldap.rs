@@ -1,10 +1,10 @@
-//! Planted bugs in the LDAP server.
+//! Mutants in the LDAP server.
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::InWhole;
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::InWhole;
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("ldap-lists-all-users", Core(LdapListsAllUsers), InWhole(plan!("regressions/ldap-access")))

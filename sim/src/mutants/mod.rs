@@ -1,11 +1,11 @@
-//! Mutants: bugs that are planted to test the checks. Each must make some check fail, at a random seed or with a plan
-//! of its own. A check that no planted bug trips may check nothing. Only the checks decide what is right, not this
-//! module.
+//! Mutants: deliberate bugs that test the checks. Each must make some check fail, either with a random seed or with a
+//! dedicated scenario. A check that no mutant triggers may be ineffective. This module only lists the mutants; the
+//! checks define correct behavior.
 
 /// The plan in `scenarios/` with this name.
 macro_rules! plan {
     ($name:literal) => {
-        &$crate::mutants::Directed {
+        &$crate::mutants::DirectedScenario {
             file: concat!("scenarios/", $name, ".toml"),
             text: include_str!(concat!("../../../scenarios/", $name, ".toml")),
         }
@@ -16,6 +16,7 @@ mod api_tokens;
 mod app_passwords;
 mod catalogue;
 mod configuration;
+mod entry;
 mod forward_auth;
 mod grants_and_recovery;
 mod imported_hashes;
@@ -26,7 +27,6 @@ mod kerberos;
 mod keycloak;
 mod ldap;
 mod mcp;
-mod member;
 mod names;
 mod policies;
 mod readiness;
@@ -37,30 +37,34 @@ mod workload;
 
 use std::str::FromStr;
 
-use crate::worlds::core_mode::Planted;
+use crate::modes::core_mode::ActiveMutant;
 
 pub use catalogue::CATALOGUE;
-pub use member::{CatalogueEntry, Directed, Noticed};
+pub use entry::{CatalogueEntry, DetectionMethod, DirectedScenario};
 
-/// The error message of builds that cannot plant bugs in the core.
+/// The error message of builds that do not include the core's mutants.
 pub const NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
                              cargo build --release -p symbolon-sim --features mutants";
 
-impl Planted {
+impl ActiveMutant {
     /// The name on the command line.
     pub fn name(self) -> &'static str {
-        CATALOGUE.iter().find(|member| member.planted == self).map_or("unnamed", |member| member.name)
+        CATALOGUE.iter().find(|entry| entry.planted == self).map_or("unnamed", |entry| entry.name)
     }
 }
 
-impl FromStr for Planted {
+impl FromStr for ActiveMutant {
     type Err = String;
 
-    fn from_str(name: &str) -> Result<Planted, String> {
-        match CATALOGUE.iter().find(|member| member.name == name).map(|member| member.planted) {
+    fn from_str(name: &str) -> Result<ActiveMutant, String> {
+        match CATALOGUE.iter().find(|entry| entry.name == name).map(|entry| entry.planted) {
             None => Err("unknown mutant; list the mutants with `symbolon-sim mutants --list`".into()),
-            Some(Planted::Core(_)) if !cfg!(feature = "mutants") => Err(NOT_BUILT.into()),
-            Some(planted) => Ok(planted),
+            Some(ActiveMutant::Core(_)) if !cfg!(feature = "mutants") => Err(NOT_BUILT.into()),
+            Some(mutant) => Ok(mutant),
         }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DetectionMethod as Noticed, DirectedScenario as Directed};

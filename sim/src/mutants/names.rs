@@ -1,10 +1,10 @@
-//! Planted bugs in renames and email changes.
+//! Mutants in renames and email changes.
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{ByTurmoilSeeds, InWhole};
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::{ByTurmoilSeeds, InWhole};
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("rename-reaches-all-apps", Core(RenameReachesAllApps), InWhole(plan!("regressions/rename-and-apps")))

@@ -2,9 +2,9 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{BySeeds, ByTurmoilSeeds};
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::{BySeeds, ByTurmoilSeeds};
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("absence-ignored", Core(AbsenceIgnored), BySeeds(37))

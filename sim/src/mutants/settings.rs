@@ -1,10 +1,10 @@
-//! Planted bugs in replicated settings.
+//! Mutants in replicated settings.
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{BySeeds, ByTurmoilSeeds, InWhole};
-use super::member::{CatalogueEntry, bug};
-use crate::worlds::core_mode::Planted::Core;
+use super::entry::DetectionMethod::{BySeeds, ByTurmoilSeeds, InWhole};
+use super::entry::{CatalogueEntry, bug};
+use crate::modes::core_mode::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug(

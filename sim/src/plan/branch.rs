@@ -6,11 +6,13 @@
 
 use symbolon_engine::search::Branch;
 
-use super::candidates::{after_operations, errands};
-use super::draw::{fault, one_of};
-use super::everyday::pick;
-use super::verb::*;
-use super::{Act, KeyedRng, MAX_ACTS, On, Plan, Span, Step, What, draw_everyday, draw_everyday_http};
+use super::action::*;
+use super::candidates::{after_operations, scripted_operations};
+use super::generate::{fault, one_of};
+use super::scripted::pick;
+use super::{
+    Act, KeyedRng, MAX_ACTS, NodeSelector, Plan, PlanItem, Span, Step, generate_scripted, generate_scripted_http,
+};
 use crate::scripts::{App, Task};
 
 /// A branch adds no step to a plan that has this many faults.
@@ -31,7 +33,7 @@ pub fn branch(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
     if plan.has_errands() {
         let done = from.moments.iter().filter(|moment| moment.at_ms < from.at_ms).count() + 1;
         match is_written {
-            true => redraw_variants(&mut plan, done, from.rng),
+            true => regenerate_variants(&mut plan, done, from.rng),
             false => continue_operations(&mut plan, done, from.rng, is_turmoil),
         }
         return plan;
@@ -52,13 +54,13 @@ pub fn branch(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
 }
 
 fn act(step: Step) -> Act {
-    Act { line: 0, scene: None, what: What::Step(step) }
+    Act { line: 0, scene: None, what: PlanItem::Step(step) }
 }
 
 fn time_ms(act: &Act) -> Option<u64> {
     match &act.what {
-        What::Step(step) => step.at.map(Span::ms),
-        What::Expect(_) => None,
+        PlanItem::Step(step) => step.at.map(Span::ms),
+        PlanItem::Expect(_) => None,
     }
 }
 
@@ -66,113 +68,116 @@ fn time_ms(act: &Act) -> Option<u64> {
 fn drop_expectations(plan: &mut Plan) {
     plan.forgiving = true;
     plan.acts.retain_mut(|act| match &mut act.what {
-        What::Step(step) => {
+        PlanItem::Step(step) => {
             step.refused = false;
             true
         }
-        What::Expect(expect) => {
+        PlanItem::Expect(expect) => {
             let Some(within) = expect.within else { return false };
             let wait = Wait { span: Span::of_ms(within.ms().min(2_000)) }.into();
-            act.what = What::Step(Step { at: None, on: On::default(), refused: false, verb: wait });
+            act.what = PlanItem::Step(Step { at: None, on: NodeSelector::default(), refused: false, verb: wait });
             true
         }
     });
 }
 
 /// Inserts a step in the order of time. Among steps without times, it gets a random position and no time.
-fn insert(plan: &mut Plan, mut step: Step, chance: KeyedRng) {
+fn insert(plan: &mut Plan, mut step: Step, rng: KeyedRng) {
     let index = match plan.acts.iter().all(|act| time_ms(act).is_some()) {
         true => plan.acts.partition_point(|act| time_ms(act) <= step.at.map(Span::ms)),
         false => {
             step.at = None;
-            chance.between(0, plan.acts.len() as u64) as usize
+            rng.between(0, plan.acts.len() as u64) as usize
         }
     };
     plan.acts.insert(index, act(step));
 }
 
 /// Adds a fault right after a write or a send, on the node that made it. Half of these faults are short crashes.
-fn add_fault(plan: &mut Plan, from: &Branch<'_, Plan>, chance: KeyedRng, is_written: bool) {
-    let Some(moment) = from.moment(chance.at(0)) else { return };
-    let (node, at_ms) = (&plan.nodes[moment.node], moment.at_ms + one_of(chance.at(1), &[1, 1, 2, 10, 50]));
+fn add_fault(plan: &mut Plan, from: &Branch<'_, Plan>, rng: KeyedRng, is_written: bool) {
+    let Some(moment) = from.moment(rng.at(0)) else { return };
+    let (node, at_ms) = (&plan.nodes[moment.node], moment.at_ms + one_of(rng.at(1), &[1, 1, 2, 10, 50]));
     let others: Vec<String> = plan.nodes.iter().filter(|other| *other != node).cloned().collect();
-    let lasts = |most_ms| Some(Span::of_ms(chance.at(2).between(1, most_ms)));
-    let verb = match chance.at(3).below(8) {
+    let lasts = |most_ms| Some(Span::of_ms(rng.at(2).between(1, most_ms)));
+    let verb = match rng.at(3).below(8) {
         4 if !others.is_empty() => Partition { groups: vec![vec![node.clone()], others], lasts: lasts(4_000) }.into(),
         5 if !others.is_empty() => {
-            let to = others[chance.at(4).below(others.len() as u64) as usize].clone();
+            let to = others[rng.at(4).below(others.len() as u64) as usize].clone();
             Clog { to, lasts: lasts(4_000) }.into()
         }
         6 | 7 => {
             let families = if is_written { BENIGN_FAMILIES } else { FAULT_FAMILIES };
-            fault(chance.at(4), 0, plan.nodes.len() as u64, families).swap_remove(0).verb
+            fault(rng.at(4), 0, plan.nodes.len() as u64, families).swap_remove(0).verb
         }
-        _ => Kill { yes: Yes, lasts: lasts(one_of(chance.at(4), &[20, 200, 2_000])) }.into(),
+        _ => Kill { yes: TrueFlag, lasts: lasts(one_of(rng.at(4), &[20, 200, 2_000])) }.into(),
     };
-    let step = Step { at: Some(Span::of_ms(at_ms)), on: On::One(node.clone()), refused: false, verb };
-    insert(plan, step, chance.at(5));
+    let step = Step { at: Some(Span::of_ms(at_ms)), on: NodeSelector::One(node.clone()), refused: false, verb };
+    insert(plan, step, rng.at(5));
 }
 
 /// Whether a step is a generated request after this time that changes no membership.
 fn is_free_request(act: &Act, after_ms: u64) -> bool {
-    let What::Step(step) = &act.what else { return false };
-    let changes_members =
-        matches!(step.verb, Verb::InviteNode(_) | Verb::RevokeNodeInvitation(_) | Verb::Join(_) | Verb::Expel(_));
-    act.line == 0 && time_ms(act) > Some(after_ms) && step.verb.kind() == Kind::Request && !changes_members
+    let PlanItem::Step(step) = &act.what else { return false };
+    let changes_members = matches!(
+        step.verb,
+        StepAction::InviteNode(_) | StepAction::RevokeNodeInvitation(_) | StepAction::Join(_) | StepAction::Expel(_)
+    );
+    act.line == 0 && time_ms(act) > Some(after_ms) && step.verb.kind() == ActionKind::Request && !changes_members
 }
 
 /// Removes some of the later requests. Many invariants apply only if no other step explains what they observe.
-fn thin_out(plan: &mut Plan, after_ms: u64, chance: KeyedRng) {
-    let (rate, mut number) = (one_of(chance.at(0), &[200, 500]), 0);
+fn thin_out(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
+    let (rate, mut number) = (one_of(rng.at(0), &[200, 500]), 0);
     plan.acts.retain(|act| {
         number += 1;
-        !(is_free_request(act, after_ms) && chance.at(number).permille(rate))
+        !(is_free_request(act, after_ms) && rng.at(number).permille(rate))
     });
 }
 
 /// Sends a later request to another node.
-fn move_request(plan: &mut Plan, after_ms: u64, chance: KeyedRng) {
-    let node = plan.nodes[chance.at(0).below(plan.nodes.len() as u64) as usize].clone();
+fn move_request(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
+    let node = plan.nodes[rng.at(0).below(plan.nodes.len() as u64) as usize].clone();
     let mut free: Vec<&mut Act> = plan.acts.iter_mut().filter(|act| is_free_request(act, after_ms)).collect();
-    let index = chance.at(1).below(free.len().min(8) as u64) as usize;
-    if let Some(What::Step(step)) = free.get_mut(index).map(|act| &mut act.what) {
-        step.on = On::One(node);
+    let index = rng.at(1).below(free.len().min(8) as u64) as usize;
+    if let Some(PlanItem::Step(step)) = free.get_mut(index).map(|act| &mut act.what) {
+        step.on = NodeSelector::One(node);
     }
 }
 
 /// Draws the choices within the later operations of a scenario again.
-fn redraw_variants(plan: &mut Plan, done: usize, chance: KeyedRng) {
-    for (number, errand) in errands(plan).enumerate().skip(done - 1) {
-        errand.variant = chance.at(number as u64).below(100_000);
+fn regenerate_variants(plan: &mut Plan, done: usize, rng: KeyedRng) {
+    for (number, errand) in scripted_operations(plan).enumerate().skip(done - 1) {
+        errand.variant = rng.at(number as u64).below(100_000);
     }
 }
 
 /// Replaces everything after the first `done` operations with the end of another generated plan, applied to the user
 /// and the app of the last operation that stays.
-fn continue_operations(plan: &mut Plan, done: usize, chance: KeyedRng, is_turmoil: bool) {
+fn continue_operations(plan: &mut Plan, done: usize, rng: KeyedRng, is_turmoil: bool) {
     let done = done.min(MAX_KEPT_OPERATIONS);
-    let (Some(end), Some(last)) = (after_operations(plan, done), errands(plan).nth(done - 1).cloned()) else {
+    let (Some(end), Some(last)) = (after_operations(plan, done), scripted_operations(plan).nth(done - 1).cloned())
+    else {
         return;
     };
-    let seed = chance.at(0).word() >> 32;
-    let mut donor = if is_turmoil { draw_everyday_http(seed) } else { draw_everyday(seed) };
-    let total = errands(&mut donor).count();
-    let Some(begin) = after_operations(&donor, total - pick(chance.at(1), &[4, 8, 12])) else { return };
+    let seed = rng.at(0).word() >> 32;
+    let mut donor = if is_turmoil { generate_scripted_http(seed) } else { generate_scripted(seed) };
+    let total = scripted_operations(&mut donor).count();
+    let Some(begin) = after_operations(&donor, total - pick(rng.at(1), &[4, 8, 12])) else { return };
     donor.acts.drain(..begin);
-    for (number, errand) in errands(&mut donor).filter(|errand| errand.task != Task::Look).enumerate() {
+    for (number, errand) in scripted_operations(&mut donor).filter(|errand| errand.task != Task::Look).enumerate() {
         if [errand.app, last.app].iter().all(|app| App::FOR_PEOPLE.contains(app)) {
             (errand.person, errand.app) = (last.person, last.app);
-            if chance.at(200 + number as u64).permille(REPEAT_PERMILLE) {
+            if rng.at(200 + number as u64).permille(REPEAT_PERMILLE) {
                 errand.task = last.task;
             }
         }
     }
     for (number, act) in donor.acts.iter_mut().enumerate() {
-        let What::Step(step) = &mut act.what else { continue };
+        let PlanItem::Step(step) = &mut act.what else { continue };
         if step.on.resolve(&plan.nodes).is_err() {
-            step.on = On::One(plan.nodes[0].clone());
+            step.on = NodeSelector::One(plan.nodes[0].clone());
         }
-        if let Verb::SetClusterKey(set) = &mut step.verb {
+        if let StepAction::SetClusterKey(set) = &mut step.verb {
             set.key = format!("k{seed}-{number}");
         }
     }

@@ -6,8 +6,10 @@ use std::collections::BTreeSet;
 
 use symbolon_engine::Failure;
 
-use super::verb::{Name, Wait};
-use super::{Act, Activity, Expect, FaultProfile, On, Plan, Pulse, Span, Step, Verb, What};
+use super::action::{NameRef, Wait};
+use super::{
+    Act, Expect, FaultProfile, NodeSelector, Plan, PlanItem, SessionLiveness, Span, Step, StepAction, TokenActivity,
+};
 
 /// The kinds of objects that the title of a step can name.
 const KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"];
@@ -23,7 +25,7 @@ type Objects = BTreeSet<String>;
 fn failed_act(plan: &Plan, failure: &Failure) -> Option<usize> {
     let line: usize = failure.what.strip_prefix("line ")?.split_once(':')?.0.parse().ok()?;
     plan.acts.iter().rposition(|act| {
-        let check = if matches!(act.what, What::Step(_)) { "step" } else { "expectation" };
+        let check = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expectation" };
         act.line == line && check == failure.check
     })
 }
@@ -36,7 +38,7 @@ pub(super) fn are_kept(smaller: &Plan, original: &Plan, failure: &Failure) -> bo
     let is_unrepaired = |(at, repair): (usize, &Act)| {
         !is_kept(repair) && earlier[..at].iter().any(|fault| is_kept(fault) && repairs(original, repair, fault))
     };
-    let may_expire = matches!(&failed.what, What::Expect(expect) if expect.token.is_some());
+    let may_expire = matches!(&failed.what, PlanItem::Expect(expect) if expect.token.is_some());
     // A lenient plan would keep a required step but skip it.
     smaller.forgiving == original.forgiving
         && (!may_expire || smaller.tokens == original.tokens)
@@ -48,10 +50,10 @@ pub(super) fn are_kept(smaller: &Plan, original: &Plan, failure: &Failure) -> bo
 /// The total length of the long waits during which some node runs. Without the step that kills all nodes before a wait
 /// of several days, a run would simulate each of their heartbeats.
 pub(super) fn long_uptime_ms(plan: &Plan) -> u64 {
-    let kills_all = |step: &Step| matches!(step.verb, Verb::Kill(_)) && step.on == On::default();
+    let kills_all = |step: &Step| matches!(step.verb, StepAction::Kill(_)) && step.on == NodeSelector::default();
     let previous = std::iter::once(None).chain(plan.steps().map(Some));
     let waits = previous.zip(plan.steps()).filter_map(|(previous, step)| match &step.verb {
-        Verb::Wait(wait) if !previous.is_some_and(kills_all) => Some(wait.span.ms()),
+        StepAction::Wait(wait) if !previous.is_some_and(kills_all) => Some(wait.span.ms()),
         _ => None,
     });
     waits.filter(|span_ms| *span_ms >= LONG_WAIT_MS).sum()
@@ -61,8 +63,8 @@ pub(super) fn long_uptime_ms(plan: &Plan) -> u64 {
 /// waiting time after the last of them.
 fn required<'a>(plan: &Plan, earlier: &'a [Act], failed: &Act) -> Vec<&'a Act> {
     let mut objects = match &failed.what {
-        What::Step(step) => named_by(&step.verb),
-        What::Expect(expect) => expected(expect),
+        PlanItem::Step(step) => named_by(&step.verb),
+        PlanItem::Expect(expect) => expected(expect),
     };
     // A token depends on its client, and a session on its user.
     for step in earlier.iter().rev().filter_map(step_of) {
@@ -72,13 +74,13 @@ fn required<'a>(plan: &Plan, earlier: &'a [Act], failed: &Act) -> Vec<&'a Act> {
     }
     let decides = |act: &Act| {
         step_of(act).is_some_and(|step| {
-            changes(step, &objects) || matches!(&failed.what, What::Expect(expect) if causes(plan, step, expect))
+            changes(step, &objects) || matches!(&failed.what, PlanItem::Expect(expect) if causes(plan, step, expect))
         })
     };
     let Some(last) = earlier.iter().rposition(decides) else { return Vec::new() };
     let waits = earlier[last..].iter().filter(|act| match &act.what {
-        What::Step(step) => matches!(step.verb, Verb::Wait(_)),
-        What::Expect(expect) => expect.within.is_some(),
+        PlanItem::Step(step) => matches!(step.verb, StepAction::Wait(_)),
+        PlanItem::Expect(expect) => expect.within.is_some(),
     });
     earlier.iter().filter(|act| decides(act)).chain(waits).collect()
 }
@@ -88,15 +90,19 @@ fn required<'a>(plan: &Plan, earlier: &'a [Act], failed: &Act) -> Vec<&'a Act> {
 fn changes(step: &Step, objects: &Objects) -> bool {
     let made = made_by(&step.verb);
     let targets = if made.is_empty() { named_by(&step.verb) } else { made };
-    !step.refused && !matches!(step.verb, Verb::Introspect(_) | Verb::OpenLink(_)) && !targets.is_disjoint(objects)
+    !step.refused
+        && !matches!(step.verb, StepAction::Introspect(_) | StepAction::OpenLink(_))
+        && !targets.is_disjoint(objects)
 }
 
 /// Whether a step can bring about what is expected without naming any of its objects.
 fn causes(plan: &Plan, step: &Step, expect: &Expect) -> bool {
-    let ends = expect.token.as_ref().is_some_and(|token| token.is == Activity::Inactive)
-        || expect.session.as_ref().is_some_and(|session| session.is == Pulse::Dead);
-    let ends_all = matches!(step.verb, Verb::EndEverything(_) | Verb::WithdrawKey(_) | Verb::Expel(_));
-    let disables = matches!(step.verb, Verb::Expel(_)) || step.verb.is_fault() && overlap(plan, &step.on, &expect.on);
+    let ends = expect.token.as_ref().is_some_and(|token| token.is == TokenActivity::Inactive)
+        || expect.session.as_ref().is_some_and(|session| session.is == SessionLiveness::Dead);
+    let ends_all =
+        matches!(step.verb, StepAction::EndEverything(_) | StepAction::WithdrawKey(_) | StepAction::Expel(_));
+    let disables =
+        matches!(step.verb, StepAction::Expel(_)) || step.verb.is_fault() && overlap(plan, &step.on, &expect.on);
     ends && ends_all || expect.ready == Some(false) && disables
 }
 
@@ -104,23 +110,22 @@ fn causes(plan: &Plan, step: &Step, expect: &Expect) -> bool {
 fn repairs(plan: &Plan, repair: &Act, fault: &Act) -> bool {
     let (Some(repair), Some(fault)) = (step_of(repair), step_of(fault)) else { return false };
     match (&repair.verb, &fault.verb) {
-        (Verb::Heal(_), Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_)) => true,
-        (Verb::Restart(_), Verb::Kill(_) | Verb::Stop(_)) | (Verb::Resume(_), Verb::Pause(_)) => {
-            overlap(plan, &repair.on, &fault.on)
-        }
+        (StepAction::Heal(_), StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_)) => true,
+        (StepAction::Restart(_), StepAction::Kill(_) | StepAction::Stop(_))
+        | (StepAction::Resume(_), StepAction::Pause(_)) => overlap(plan, &repair.on, &fault.on),
         _ => false,
     }
 }
 
-fn overlap(plan: &Plan, one: &On, other: &On) -> bool {
+fn overlap(plan: &Plan, one: &NodeSelector, other: &NodeSelector) -> bool {
     let [one, other] = [one, other].map(|on| on.resolve(&plan.nodes).unwrap_or_default());
     one.iter().any(|node| other.contains(node))
 }
 
 fn step_of(act: &Act) -> Option<&Step> {
     match &act.what {
-        What::Step(step) => Some(step),
-        What::Expect(_) => None,
+        PlanItem::Step(step) => Some(step),
+        PlanItem::Expect(_) => None,
     }
 }
 
@@ -134,20 +139,20 @@ fn expected(expect: &Expect) -> Objects {
     objects.into_iter().flatten().map(|(kind, name)| format!("{kind} {name}")).collect()
 }
 
-fn made_by(verb: &Verb) -> Objects {
-    let made = |name| if let Name::Makes(kind, name) = name { Some(format!("{kind} {name}")) } else { None };
+fn made_by(verb: &StepAction) -> Objects {
+    let made = |name| if let NameRef::Makes(kind, name) = name { Some(format!("{kind} {name}")) } else { None };
     verb.describe().action().names.into_iter().filter_map(made).collect()
 }
 
 /// The objects that a step creates, needs or mentions. Users and scopes appear only in its title.
-fn named_by(verb: &Verb) -> Objects {
+fn named_by(verb: &StepAction) -> Objects {
     let action = verb.describe().action();
     let title = action.title.replace("scopes/", "scope ");
     let words: Vec<&str> = title.split([' ', ':', ',']).collect();
     let mentioned = words.windows(2).filter(|pair| KINDS.contains(&pair[0])).map(|pair| pair.join(" "));
     let declared = action.names.iter().filter_map(|name| match name {
-        Name::Needs(kind, name) => Some(format!("{kind} {name}")),
-        Name::Makes(kind, name) => Some(format!("{kind} {name}")),
+        NameRef::Needs(kind, name) => Some(format!("{kind} {name}")),
+        NameRef::Makes(kind, name) => Some(format!("{kind} {name}")),
         _ => None,
     });
     mentioned.chain(declared).chain(action.subject.clone()).collect()
@@ -167,7 +172,9 @@ pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     calm.clocks.clear();
     let mut later = calm.clone();
     match later.acts.last_mut().map(|act| &mut act.what) {
-        Some(What::Expect(expect)) => expect.within = Some(Span::of_ms(expect.within.map_or(0, Span::ms) + EXTRA_MS)),
+        Some(PlanItem::Expect(expect)) => {
+            expect.within = Some(Span::of_ms(expect.within.map_or(0, Span::ms) + EXTRA_MS))
+        }
         _ => later.acts.insert(later.acts.len() - 1, wait(Span::of_ms(EXTRA_MS))),
     }
     vec![calm, later]
@@ -177,12 +184,12 @@ pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
 /// that they may take remains.
 fn without_faults(act: &Act) -> Option<Act> {
     match &act.what {
-        What::Step(step) => (!step.verb.is_fault() && !step.refused).then(|| act.clone()),
-        What::Expect(expect) => expect.within.map(wait),
+        PlanItem::Step(step) => (!step.verb.is_fault() && !step.refused).then(|| act.clone()),
+        PlanItem::Expect(expect) => expect.within.map(wait),
     }
 }
 
 fn wait(span: Span) -> Act {
-    let step = Step { at: None, on: On::default(), refused: false, verb: Wait { span }.into() };
-    Act { line: 0, scene: None, what: What::Step(step) }
+    let step = Step { at: None, on: NodeSelector::default(), refused: false, verb: Wait { span }.into() };
+    Act { line: 0, scene: None, what: PlanItem::Step(step) }
 }

@@ -1,12 +1,11 @@
-//! An expectation: what must come to hold on which nodes, and within what time. An expectation only observes, and
-//! changes nothing.
+//! Expectations in a plan: conditions that must become true on given nodes within a time limit. An expectation only
+//! observes and changes nothing.
 
 use serde::{Deserialize, Serialize};
 
-use super::{On, Span, Vantage};
+use super::{IntrospectingClient, NodeSelector, Span};
 
-/// An expectation. All its conditions must come to hold within a time limit, which begins when the plan reaches the
-/// expectation.
+/// An expectation. All its conditions must become true within a time limit, which starts when the plan reaches it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expect {
@@ -15,14 +14,14 @@ pub struct Expect {
     /// How long the expectation may take to hold; if absent, it must hold at once.
     pub within: Option<Span>,
     #[serde(default)]
-    pub on: On,
+    pub on: NodeSelector,
     /// If `true`, the nodes must hold the same state.
     pub converged: Option<bool>,
     pub ready: Option<bool>,
-    pub client: Option<ClientIs>,
-    pub scope: Option<ScopeIs>,
-    pub token: Option<TokenIs>,
-    pub session: Option<SessionIs>,
+    pub client: Option<ClientExpectation>,
+    pub scope: Option<ScopeExpectation>,
+    pub token: Option<TokenExpectation>,
+    pub session: Option<SessionExpectation>,
 }
 
 /// Whether administrators see a client or a scope on a node.
@@ -36,7 +35,7 @@ pub enum Presence {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ClientIs {
+pub struct ClientExpectation {
     pub id: String,
     pub is: Presence,
     /// The `client_name` that the client must have on the node, if the name matters.
@@ -45,7 +44,7 @@ pub struct ClientIs {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ScopeIs {
+pub struct ScopeExpectation {
     pub id: String,
     pub is: Presence,
 }
@@ -53,15 +52,15 @@ pub struct ScopeIs {
 /// The expected result of introspecting a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct TokenIs {
+pub struct TokenExpectation {
     pub id: String,
-    pub is: Activity,
-    pub by: Vantage,
+    pub is: TokenActivity,
+    pub by: IntrospectingClient,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Activity {
+pub enum TokenActivity {
     /// `{"active": true, …}`.
     Active,
     /// `{"active": false}`.
@@ -71,15 +70,15 @@ pub enum Activity {
 /// Whether the cookie of a session is accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct SessionIs {
+pub struct SessionExpectation {
     pub id: String,
-    pub is: Pulse,
+    pub is: SessionLiveness,
 }
 
-/// Whether a cookie opens a session.
+/// Whether a session's cookie is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Pulse {
+pub enum SessionLiveness {
     Alive,
     Dead,
 }
@@ -95,11 +94,11 @@ impl Expect {
             parts.push(format!("scope {} is {}", scope.id, scope.is.word()));
         }
         if let Some(token) = &self.token {
-            let is = if token.is == Activity::Active { "active" } else { "inactive" };
+            let is = if token.is == TokenActivity::Active { "active" } else { "inactive" };
             parts.push(format!("token {} is {is}", token.id));
         }
         if let Some(session) = &self.session {
-            let is = if session.is == Pulse::Alive { "alive" } else { "dead" };
+            let is = if session.is == SessionLiveness::Alive { "alive" } else { "dead" };
             parts.push(format!("session {} is {is}", session.id));
         }
         if let Some(ready) = self.ready {

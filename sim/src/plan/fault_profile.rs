@@ -1,9 +1,8 @@
-//! The weather of a run: faults of the network, the speed of disks, and the errors of clocks. Rates are in
-//! thousandths.
+//! The fault profile of a run: network faults, disk latency and clock errors. Rates are in thousandths.
 
 use serde::{Deserialize, Serialize};
 
-use super::{Shift, Span};
+use super::{ClockShift, Span};
 
 /// Faults of the network and the speed of disks during the fault phase of a run. Latencies stay the same after that
 /// phase. Values that are left out default to those of a healthy network and disk.
@@ -14,7 +13,7 @@ pub struct FaultProfile {
     #[serde(skip_serializing_if = "is_near")]
     pub latency: Range,
     #[serde(skip_serializing_if = "super::is_default")]
-    pub slow: Slow,
+    pub slow: SlowMessages,
     #[serde(skip_serializing_if = "super::is_default")]
     pub lost_requests: u64,
     #[serde(skip_serializing_if = "super::is_default")]
@@ -47,7 +46,7 @@ pub struct Range {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Slow {
+pub struct SlowMessages {
     /// The rate of slow messages, in thousandths.
     pub permille: u64,
     /// The longest extra delay of a slow message.
@@ -58,30 +57,30 @@ pub struct Slow {
 #[serde(deny_unknown_fields, default)]
 pub struct ClockError {
     #[serde(skip_serializing_if = "super::is_default")]
-    pub offset: Shift,
+    pub offset: ClockShift,
     /// The drift in parts per million. It is positive if the clock is too fast.
     #[serde(skip_serializing_if = "super::is_default")]
     pub ppm: i64,
 }
 
-/// The latency within a building.
-const NEAR: Range = Range { min: Span::of_ms(1), max: Span::of_ms(5) };
+/// The latency of a local network.
+const DEFAULT_LATENCY: Range = Range { min: Span::of_ms(1), max: Span::of_ms(5) };
 /// The time of a commit on a good disk.
-const QUICK: Range = Range { min: Span::of_ms(1), max: Span::of_ms(2) };
+const DEFAULT_COMMIT: Range = Range { min: Span::of_ms(1), max: Span::of_ms(2) };
 
 fn is_near(range: &Range) -> bool {
-    *range == NEAR
+    *range == DEFAULT_LATENCY
 }
 
 fn is_quick(range: &Range) -> bool {
-    *range == QUICK
+    *range == DEFAULT_COMMIT
 }
 
 impl Default for FaultProfile {
     fn default() -> FaultProfile {
         FaultProfile {
-            latency: NEAR,
-            slow: Slow::default(),
+            latency: DEFAULT_LATENCY,
+            slow: SlowMessages::default(),
             lost_requests: 0,
             lost_replies: 0,
             silent: 0,
@@ -89,7 +88,7 @@ impl Default for FaultProfile {
             corrupt: 0,
             truncated: 0,
             bandwidth: 0,
-            commit: QUICK,
+            commit: DEFAULT_COMMIT,
         }
     }
 }
@@ -117,8 +116,8 @@ impl FaultProfile {
         Some((format!("faults.{name}"), format!("`{name}`: min {} is greater than max {}", range.min, range.max)))
     }
 
-    /// A short description for people.
-    pub fn words(&self) -> String {
+    /// A short human-readable description.
+    pub fn describe(&self) -> String {
         let mut words = vec![format!("latency {}–{}", self.latency.min, self.latency.max)];
         let mut rate = |rate: u64, what: &str| {
             if rate > 0 {

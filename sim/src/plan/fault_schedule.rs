@@ -4,10 +4,10 @@
 use std::num::NonZeroU64;
 use std::ops::Range;
 
-use super::draw::{self, groups, one_of, step};
+use super::action::*;
+use super::generate::{self, groups, one_of, step};
 use super::names::name;
-use super::verb::*;
-use super::{Act, ClockError, KeyedRng, On, Plan, Shift, Span, Start, Step, Tokens, What};
+use super::{Act, ClockError, ClockShift, KeyedRng, NodeSelector, Plan, PlanItem, Span, Start, Step, TokenSettings};
 
 /// The label of this generator's random draws.
 const SCHEDULE: u64 = 72;
@@ -15,20 +15,20 @@ const SCHEDULE: u64 = 72;
 const SETUP_MS: u64 = 3_000;
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
-/// The families of [`draw::fault`] that require a second node.
+/// The families of [`generate::fault`] that require a second node.
 const LINK_FAMILIES: [u64; 3] = [6, 7, 10];
-/// The longest duration of a fault of [`draw::fault`].
+/// The longest duration of a fault of [`generate::fault`].
 const BRIEF_MS: u64 = 4_000;
 
 /// Long enough for a node to trust a stable clock, which takes a minute.
 const SETTLING_MS: u64 = 62_000;
-/// The families of short faults that [`draw::fault`] lacks.
-const FULL_DISK: u64 = draw::FAMILIES;
+/// The families of short faults that [`generate::fault`] lacks.
+const FULL_DISK: u64 = generate::FAMILIES;
 const SLOW_LINK: u64 = FULL_DISK + 1;
 const STOP: u64 = FULL_DISK + 2;
 
 /// A plan without operations, and the periods in which the workload should place them.
-pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
+pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
     let rng = KeyedRng::of(seed, SCHEDULE);
     let nodes = one_of(rng.at(0).at(0), &[1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5]);
     let plan = settings(seed, rng.at(0), nodes, is_turmoil);
@@ -39,7 +39,7 @@ pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>
     schedule.silent_hosts(rng.at(6));
     schedule.operate(2_500);
     schedule.brief_faults(rng.at(3), &families);
-    draw::set_apart(&mut schedule.steps);
+    generate::separate_clock_jumps(&mut schedule.steps);
     let (period, is_cluster) = (rng.at(7), nodes > 1);
     match rng.at(2).below(20) {
         0..=4 => schedule.wrong_clocks(period),
@@ -60,7 +60,7 @@ pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>
 
 /// A partition of the first node from all others, without other faults. Days may pass during it and after it. The
 /// periods are: before the partition, its beginning, its end, and the end of the plan.
-pub(super) fn draw_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
+pub(super) fn generate_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
     let rng = KeyedRng::of(seed, SCHEDULE);
     let nodes = one_of(rng.at(1), &[2, 3, 3, 3, 4]);
     let mut plan = Plan { weather: Default::default(), ..settings(seed, rng.at(0), nodes, is_turmoil) };
@@ -80,14 +80,14 @@ pub(super) fn draw_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u6
     schedule.add(0, Partition { groups: vec![vec![name(0)], (1..nodes).map(name).collect()], lasts: None });
     schedule.operate(1_500);
     wait(&mut schedule, rng.at(2));
-    schedule.add(0, Heal { yes: Yes });
+    schedule.add(0, Heal { yes: TrueFlag });
     schedule.at_ms += 3_000;
     wait(&mut schedule, rng.at(3));
     schedule.finish()
 }
 
 fn settings(seed: u64, rng: KeyedRng, nodes: u64, is_turmoil: bool) -> Plan {
-    let (gossip, tokens) = draw::pace(rng.at(1));
+    let (gossip, tokens) = generate::timing_settings(rng.at(1));
     let mut plan = Plan {
         story: format!("Generated from seed {seed}."),
         seed,
@@ -95,13 +95,13 @@ fn settings(seed: u64, rng: KeyedRng, nodes: u64, is_turmoil: bool) -> Plan {
         start: Start::Acquainted,
         cluster_key: true,
         gossip,
-        tokens: Tokens { codes: tokens.codes, ..Tokens::default() },
+        tokens: TokenSettings { codes: tokens.codes, ..TokenSettings::default() },
         ..Plan::of(nodes as usize)
     };
     if rng.at(2).permille(500) {
-        plan.weather = draw::weather(rng.at(3), rng.at(4));
+        plan.weather = generate::random_profile(rng.at(3), rng.at(4));
     }
-    let clocks = (0..nodes).map(|node| (name(node), draw::clock(rng.at(5), node)));
+    let clocks = (0..nodes).map(|node| (name(node), generate::clock(rng.at(5), node)));
     plan.clocks = clocks.filter(|(_, error)| *error != ClockError::default()).collect();
     if nodes > 1 && rng.at(6).permille(130) {
         plan.previous_release = vec![name(rng.at(7).below(nodes))];
@@ -125,16 +125,16 @@ struct Schedule {
 }
 
 impl Schedule {
-    fn add(&mut self, node: u64, verb: impl Into<Verb>) {
-        self.steps.push(step(self.at_ms, node, verb.into()));
+    fn add(&mut self, node: u64, action: impl Into<StepAction>) {
+        self.steps.push(step(self.at_ms, node, action.into()));
     }
 
-    fn add_on(&mut self, nodes: Range<u64>, verb: impl Into<Verb>) {
+    fn add_on(&mut self, nodes: Range<u64>, action: impl Into<StepAction>) {
         // One step for all nodes lets the shrinker remove a node and keep the fault.
-        let verb = verb.into();
+        let action = action.into();
         match nodes == (0..self.nodes) {
-            true => self.steps.push(Step { on: On::default(), ..step(self.at_ms, 0, verb) }),
-            false => nodes.for_each(|node| self.add(node, verb.clone())),
+            true => self.steps.push(Step { on: NodeSelector::default(), ..step(self.at_ms, 0, action) }),
+            false => nodes.for_each(|node| self.add(node, action.clone())),
         }
     }
 
@@ -150,7 +150,7 @@ impl Schedule {
         for rng in (0..count).map(|number| rng.at(1).at(number)) {
             for step in self.brief_fault(rng, one_of(rng.at(22), families)) {
                 let at_ms = match step.verb {
-                    Verb::Backup(_) => rng.at(20).between(SETUP_MS, self.at_ms),
+                    StepAction::Backup(_) => rng.at(20).between(SETUP_MS, self.at_ms),
                     _ => self.at_ms + rng.at(21).below(1_000),
                 };
                 self.steps.push(Step { at: Some(Span::of_ms(at_ms)), ..step });
@@ -163,13 +163,13 @@ impl Schedule {
 
     fn brief_fault(&self, rng: KeyedRng, family: u64) -> Vec<Step> {
         let lasts = Some(Span::of_ms(rng.at(0).between(500, BRIEF_MS)));
-        let verb = match family {
-            FULL_DISK => FillDisk { yes: Yes, lasts }.into(),
+        let action = match family {
+            FULL_DISK => FillDisk { yes: TrueFlag, lasts }.into(),
             SLOW_LINK => self.slow_link(lasts).into(),
-            STOP => Stop { yes: Yes, lasts }.into(),
-            _ => return draw::fault(rng, self.steps.len() as u64, self.nodes, &[family]),
+            STOP => Stop { yes: TrueFlag, lasts }.into(),
+            _ => return generate::fault(rng, self.steps.len() as u64, self.nodes, &[family]),
         };
-        vec![step(0, rng.at(1).below(self.nodes), verb)]
+        vec![step(0, rng.at(1).below(self.nodes), action)]
     }
 
     /// A link that carries about 40 KiB within a round timeout.
@@ -180,11 +180,11 @@ impl Schedule {
 
     fn silent_hosts(&mut self, rng: KeyedRng) {
         if self.nodes > 1 && rng.at(0).permille(500) {
-            self.add_on(0..self.nodes, Silence { what: Silent::Host });
+            self.add_on(0..self.nodes, Silence { what: SilenceMode::Host });
         }
         // With a high latency as well, no connection would open within the shortest round timeout.
         if self.is_turmoil && self.plan.weather == Default::default() && rng.at(1).permille(200) {
-            self.add_on(0..self.nodes, Silence { what: Silent::Address });
+            self.add_on(0..self.nodes, Silence { what: SilenceMode::Address });
         }
     }
 
@@ -192,7 +192,7 @@ impl Schedule {
     fn wrong_clocks(&mut self, rng: KeyedRng) {
         let wrong = 0..one_of(rng.at(0), &[1, self.nodes / 2 + 1, self.nodes]);
         let hours = [-35 * 24, -3 * 24, -20, -1, 1, 2, 9, 9, 23, 23, 3 * 24];
-        let shift = hours.get(rng.at(1).below(12) as usize).map(|hours| Shift(hours * HOUR_MS as i64));
+        let shift = hours.get(rng.at(1).below(12) as usize).map(|hours| ClockShift(hours * HOUR_MS as i64));
         // The longest wait outlasts the window in which peers remember frames.
         let waits_ms: &[u64] = if self.is_turmoil { &[0] } else { &[0, SETTLING_MS, 200_000] };
         let wait_ms = one_of(rng.at(2), waits_ms) + self.plan.recovery_ms() + 2_000;
@@ -210,7 +210,7 @@ impl Schedule {
         self.operate(2_000);
         if lasts.is_none() {
             let down_ms = ending * (self.plan.recovery_ms() + 2_000);
-            self.add_on(wrong, Kill { yes: Yes, lasts: Some(Span::of_ms(down_ms)) });
+            self.add_on(wrong, Kill { yes: TrueFlag, lasts: Some(Span::of_ms(down_ms)) });
             self.at_ms += down_ms;
         }
         self.operate(1_000);
@@ -229,14 +229,14 @@ impl Schedule {
         }
         let lasts = Some(Span::of_ms(self.plan.recovery_ms() + 5_000));
         match rng.at(2).below(6) {
-            0 => self.add_on(victims, FillDisk { yes: Yes, lasts }),
+            0 => self.add_on(victims, FillDisk { yes: TrueFlag, lasts }),
             1 => self.add_on(victims, Cut { to: name(0), lasts }),
             2 => self.add(0, Partition { groups: groups(rng.at(3), self.nodes), lasts }),
-            _ => self.add_on(victims, Kill { yes: Yes, lasts }),
+            _ => self.add_on(victims, Kill { yes: TrueFlag, lasts }),
         }
         self.operate(1_000);
         if rng.at(4).permille(400) {
-            self.add(0, Kill { yes: Yes, lasts: Some(Span::of_ms(100)) });
+            self.add(0, Kill { yes: TrueFlag, lasts: Some(Span::of_ms(100)) });
         }
         self.operate(1_000);
         self.at_ms += self.plan.recovery_ms();
@@ -248,12 +248,12 @@ impl Schedule {
         let (last, kind) = (self.nodes - 1, rng.at(0).below(4));
         self.plan.heals = (0..last).map(name).collect();
         if kind <= 1 {
-            self.add(last, Kill { yes: Yes, lasts: None });
+            self.add(last, Kill { yes: TrueFlag, lasts: None });
         }
         match kind {
             0 => {}
             1 | 2 => self.add(last - 1, Expel { node: name(last) }),
-            _ => self.add(last, Leave { yes: Yes }),
+            _ => self.add(last, Leave { yes: TrueFlag }),
         }
         self.operate(1_500);
         self.at_ms += 2 * self.plan.gossip.heartbeat_ms();
@@ -271,15 +271,15 @@ impl Schedule {
         let (down, new_machine) = (rng.at(1).between(1, members)..members, rng.at(2).permille(500));
         // An older build trusts the list of members in its backup.
         let new_machine = new_machine && (self.plan.is_current(0) || members == self.nodes);
-        self.add_on(down.clone(), Kill { yes: Yes, lasts: Some(Span::of_ms(4_000)) });
+        self.add_on(down.clone(), Kill { yes: TrueFlag, lasts: Some(Span::of_ms(4_000)) });
         self.add(0, Restore { backup, new_machine, lasts: Some(Span::of_ms(100)) });
         self.operate(2_500);
         if !down.is_empty() && rng.at(3).permille(300) {
             match down.start {
                 // Accepting an earlier list of members would undo the removal, so the operator waits for the peers.
                 1 if new_machine && members < self.nodes => {}
-                1 => self.add(0, AcceptDatabase { yes: Yes }),
-                _ => self.add(0, ResumeNode { yes: Yes, from: Some(name(1)) }),
+                1 => self.add(0, AcceptDatabase { yes: TrueFlag }),
+                _ => self.add(0, ResumeNode { yes: TrueFlag, from: Some(name(1)) }),
             }
         }
         self.at_ms += 2_500;
@@ -289,7 +289,7 @@ impl Schedule {
     /// A node misses more changes than its link carries in one round.
     fn slow_transfer(&mut self, rng: KeyedRng) {
         self.plan.gossip.part_cells = None;
-        self.add(1, Kill { yes: Yes, lasts: Some(Span::of_ms(2_000)) });
+        self.add(1, Kill { yes: TrueFlag, lasts: Some(Span::of_ms(2_000)) });
         self.add(1, self.slow_link(Some(Span::of_ms(12_000))));
         let count = rng.between(450, 550) as usize;
         self.add(0, CreateClients { prefix: "bulk".into(), count, auth: Auth::default(), scope: String::new() });
@@ -300,7 +300,7 @@ impl Schedule {
 
     /// The first node is off for days, and returns without its peers, perhaps with the time at which it stopped.
     fn absence(&mut self, rng: KeyedRng) {
-        self.add(0, Kill { yes: Yes, lasts: None });
+        self.add(0, Kill { yes: TrueFlag, lasts: None });
         self.operate(1_000);
         let span_ms = one_of(rng.at(0), &[2, 8, 35, 35]) * DAY_MS;
         self.skip(span_ms, rng.at(1).permille(600));
@@ -310,16 +310,20 @@ impl Schedule {
         let lasts = Some(Span::of_ms(wait_ms + 2_500));
         self.add(0, Partition { groups: vec![vec![name(0)], (1..self.nodes).map(name).collect()], lasts });
         match rng.at(2).permille(400) {
-            true => self.add(0, BootClock { time: BootTime::Shifted(Shift(-(span_ms as i64))), lasts }),
-            false if rng.at(4).permille(500) => self.add(0, Restart { yes: Yes }),
+            true => self.add(0, BootClock { time: BootTime::Shifted(ClockShift(-(span_ms as i64))), lasts }),
+            false if rng.at(4).permille(500) => self.add(0, Restart { yes: TrueFlag }),
             false => {
-                self.add(0, Restart { yes: Yes });
-                self.steps.push(step(self.at_ms + 500, 0, Kill { yes: Yes, lasts: Some(Span::of_ms(100)) }.into()));
+                self.add(0, Restart { yes: TrueFlag });
+                self.steps.push(step(
+                    self.at_ms + 500,
+                    0,
+                    Kill { yes: TrueFlag, lasts: Some(Span::of_ms(100)) }.into(),
+                ));
             }
         }
         self.at_ms += wait_ms;
         if rng.at(3).permille(300) {
-            self.add(0, ResumeNode { yes: Yes, from: None });
+            self.add(0, ResumeNode { yes: TrueFlag, from: None });
         }
         self.operate(2_500);
         self.at_ms += wait_ms;
@@ -345,7 +349,7 @@ impl Schedule {
         if is_split {
             self.at_ms += 2 * self.plan.gossip.heartbeat_ms();
             self.operate(1_500);
-            self.add(0, Heal { yes: Yes });
+            self.add(0, Heal { yes: TrueFlag });
         }
         self.at_ms += self.plan.gossip.heartbeat_ms();
         self.operate(2_000);
@@ -359,7 +363,7 @@ impl Schedule {
 
     fn finish(mut self) -> (Plan, Vec<Range<u64>>) {
         self.steps.sort_by_key(|step| step.at);
-        let acts = self.steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) });
+        let acts = self.steps.into_iter().map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) });
         (Plan { acts: acts.collect(), until: Span::of_ms(self.at_ms), ..self.plan }, self.windows)
     }
 }

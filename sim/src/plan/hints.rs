@@ -3,7 +3,7 @@
 use symbolon_core::characters::explain_syntax;
 use toml::de::{DeTable, DeValue};
 
-use super::Verb;
+use super::StepAction;
 
 /// Names with a lower Jaro-Winkler similarity are not suggested.
 const MIN_SIMILARITY: f64 = 0.8;
@@ -41,9 +41,9 @@ pub(super) fn unknown_action(first: Option<&str>) -> String {
         return "`do` is empty; name an action, such as do = { kill = true }".into();
     };
     let synonym = SYNONYMS.iter().find(|(word, _)| first.eq_ignore_ascii_case(word)).map(|(_, action)| *action);
-    match synonym.or_else(|| closest(first, Verb::KEYS.iter().copied())) {
+    match synonym.or_else(|| closest(first, StepAction::KEYS.iter().copied())) {
         Some(action) => format!("unknown action `{first}`; did you mean `{action}`?"),
-        None => format!("unknown action `{first}`; the actions are {}", Verb::KEYS.join(", ")),
+        None => format!("unknown action `{first}`; the actions are {}", StepAction::KEYS.join(", ")),
     }
 }
 

@@ -1,8 +1,8 @@
 //! Generates nodes that join by invitation, and the expulsion of the member that invited them.
 
-use super::draw::{FIRST_MS, STORM_MS, lost_files, step};
+use super::action::*;
+use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, lost_files, step};
 use super::names::name;
-use super::verb::*;
 use super::{KeyedRng, Plan, Step};
 
 const SHARE_PERMILLE: u64 = 160;
@@ -20,7 +20,7 @@ pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
     let expels = last >= 3 && chance.at(0).permille(EXPELLED_PERMILLE);
     let inviter = if expels { last - 1 } else { chance.at(1).below(last) };
     plan.newcomers = vec![name(last)];
-    let at_ms = chance.at(2).between(FIRST_MS, 2_500);
+    let at_ms = chance.at(2).between(FIRST_STEP_MS, 2_500);
     let invite = |invitation: &str| InviteNode { invitation: invitation.into() }.into();
     let join = || Join { node: name(last), invitation: "i*".into() }.into();
     // The second attempt is a retry, a join with another invitation, or a request to the wrong member.
@@ -37,7 +37,7 @@ pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
     }
     if expels {
         plan.heals = (0..inviter).map(name).collect();
-        let (at_ms, on) = (chance.at(5).between(at_ms, STORM_MS), chance.at(6).below(inviter));
+        let (at_ms, on) = (chance.at(5).between(at_ms, FAULT_PHASE_MS), chance.at(6).below(inviter));
         steps.push(step(at_ms, on, Expel { node: name(inviter) }.into()));
         steps.extend(lost_files(chance.at(7), inviter));
     }

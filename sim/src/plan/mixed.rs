@@ -1,11 +1,11 @@
 //! Generates plans in which operations of all features overlap each other and every fault. Each seed concentrates on a
 //! random subset of the operations, users and apps, so that they collide.
 
-use super::draw::step;
-use super::everyday::pick;
-use super::fault_schedule::{draw_faults, draw_partition};
-use super::verb::Perform;
-use super::{Act, KeyedRng, Plan, Span, Step, Verb, What};
+use super::action::Perform;
+use super::fault_schedule::{generate_faults, generate_partition};
+use super::generate::step;
+use super::scripted::pick;
+use super::{Act, KeyedRng, Plan, PlanItem, Span, Step, StepAction};
 use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS};
 
 const PURPOSE: u64 = 73;
@@ -54,14 +54,14 @@ const THEMES: &[(&[&str], &[&str])] = &[
 ];
 
 /// The mixed plan of a seed.
-pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
-    let ((mut plan, windows), rng) = (draw_faults(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
+pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
+    let ((mut plan, windows), rng) = (generate_faults(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
     let (mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
     let mut steps = mix.setup(&plan, rng);
     let total_ms: u64 = windows.iter().map(|window| window.end - window.start).sum();
     let count = rng.at(1).between(70, 130);
     // A repeated revocation would hide that an earlier one has lapsed.
-    let skip = plan.steps().find(|step| matches!(step.verb, Verb::SkipTime(_))).and_then(|step| step.at);
+    let skip = plan.steps().find(|step| matches!(step.verb, StepAction::SkipTime(_))).and_then(|step| step.at);
     let routine_from = skip.filter(|_| rng.at(5).permille(600));
     for (index, window) in windows.iter().enumerate() {
         let rng = rng.at(2).at(index as u64);
@@ -93,13 +93,13 @@ pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
 
 /// A plan in which one or two changes race with each other, and with routine operations on the other side of a
 /// partition. All concern one user and one app, and no later change hides their effects.
-pub fn draw_race(seed: u64, is_turmoil: bool) -> Plan {
-    let ((plan, windows), rng) = (draw_partition(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
+pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
+    let ((plan, windows), rng) = (generate_partition(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
     let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
     (mix.users, mix.apps, mix.stray_permille) = ([mix.users[0]; 3], [mix.apps[0]; 3], 0);
     let is_eligible = |it: &&Operation| {
         let can_run = (is_turmoil || !it.needs_http) && it.duration_ms == 0 && !it.is_procedure();
-        can_run && fits(it.users, &mix.users) && fits(it.apps, &mix.apps)
+        can_run && is_compatible(it.users, &mix.users) && is_compatible(it.apps, &mix.apps)
     };
     // Operations that name the user or the app are the most likely to interact.
     let weight = |it: &Operation| it.weight << (usize::from(!it.users.is_empty()) + usize::from(!it.apps.is_empty()));
@@ -128,9 +128,9 @@ pub fn draw_race(seed: u64, is_turmoil: bool) -> Plan {
 
 /// A plan in which administrators, a pipeline and limited callers change the same objects before, during and after a
 /// partition, or under the faults of a mixed plan.
-pub(crate) fn draw_admin_race(seed: u64, is_turmoil: bool) -> Plan {
+pub(crate) fn generate_admin_race(seed: u64, is_turmoil: bool) -> Plan {
     let rng = KeyedRng::of(seed, PURPOSE);
-    let draw = if rng.at(10).permille(500) { draw_faults } else { draw_partition };
+    let draw = if rng.at(10).permille(500) { generate_faults } else { generate_partition };
     let (mut plan, windows) = draw(seed, is_turmoil);
     let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
     (mix.users, mix.apps) = ([pick(rng.at(1), EDITED_USERS); 3], [pick(rng.at(2), EDITED_APPS); 3]);
@@ -170,13 +170,13 @@ pub(crate) fn draw_admin_race(seed: u64, is_turmoil: bool) -> Plan {
     with_steps(plan, steps)
 }
 
-fn fits(valid: &[&str], chosen: &[&str]) -> bool {
+fn is_compatible(valid: &[&str], chosen: &[&str]) -> bool {
     valid.is_empty() || valid.iter().any(|it| chosen.contains(it))
 }
 
 fn with_steps(mut plan: Plan, steps: Vec<Step>) -> Plan {
-    plan.acts.extend(steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) }));
-    plan.acts.sort_by_key(|act| if let What::Step(step) = &act.what { step.at } else { None });
+    plan.acts.extend(steps.into_iter().map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) }));
+    plan.acts.sort_by_key(|act| if let PlanItem::Step(step) = &act.what { step.at } else { None });
     plan
 }
 
@@ -209,7 +209,7 @@ impl Mix {
                 _ if operation.needs_http && !is_turmoil => 0,
                 _ if operation.duration_ms > 0 => 100,
                 _ if operation.is_procedure() => share / 2,
-                _ if !fits(operation.users, &users) || !fits(operation.apps, &apps) => share / 2,
+                _ if !is_compatible(operation.users, &users) || !is_compatible(operation.apps, &apps) => share / 2,
                 true => 800,
                 // An operation for one particular user or app fits few seeds.
                 false if operation.users.len() == 1 || operation.apps.len() == 1 => 600,

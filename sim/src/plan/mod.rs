@@ -1,42 +1,41 @@
-//! The plan: nodes, weather, clocks, steps and expectations as plain data, in one language for all worlds. It runs
-//! nothing.
+//! Plans describe the nodes, fault profile, clocks, steps and expectations of a run, as plain data that all modes
+//! share.
 //!
-//! A plan is a TOML file that somebody wrote, or it is drawn from a seed, or it is what shrinking has left of another
-//! plan. Steps and expectations happen in the order in which they are written, so that the file reads as a story. A
-//! step with `at` happens at that time, even if earlier steps are still under way. A step without `at` happens when the
-//! previous one has ended. Whatever a step makes gets a name in the plan (`create-client = "shop"`), and the world
-//! remembers what the name stands for.
+//! A plan is read from a TOML scenario, generated from a seed, or produced by shrinking. Steps and expectations run
+//! in file order. A step with `at` starts at that time, even if earlier steps are still running. A step without `at`
+//! starts when the previous one ends. Each object that a step creates has a name in the plan (`create-client =
+//! "shop"`), which the run maps to the real object.
 
+pub mod action;
 mod branch;
-mod busy;
 mod candidates;
-mod check;
+mod client_load;
 mod codes;
 mod dependencies;
-mod draw;
-mod everyday;
-mod everyday_http;
 mod expect;
 mod fault_profile;
 mod fault_schedule;
 mod full_disk;
+mod generate;
 mod hints;
-mod invited;
-mod linked;
 mod membership;
 mod mixed;
 mod names;
-mod orderly;
+mod oauth_flows;
 mod outages;
+mod password_links;
 pub mod patterns;
-mod players;
+mod race_free;
 mod read;
 mod recovery;
+mod replica_links;
+mod scripted;
+mod scripted_http;
 mod settings;
-mod smaller;
+mod shrink;
 mod step;
 mod summary;
-pub mod verb;
+mod validate;
 mod workload;
 mod write;
 
@@ -44,34 +43,37 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use action::StepAction;
 pub use branch::branch;
-pub use busy::{draw_busy, draw_busy_for};
-pub use candidates::draw_candidate;
-pub use codes::draw_codes;
-pub use draw::{draw, draw_for};
-pub use everyday::{MEET_MS, draw_everyday};
-pub use everyday_http::draw_everyday_http;
-pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};
+pub use candidates::generate_candidate;
+pub use client_load::{generate_busy, generate_busy_for};
+pub use codes::generate_codes;
+pub use expect::{
+    ClientExpectation, Expect, Presence, ScopeExpectation, SessionExpectation, SessionLiveness, TokenActivity,
+    TokenExpectation,
+};
 #[doc(hidden)]
 pub use fault_profile::FaultProfile as Weather;
-pub use fault_profile::{ClockError, FaultProfile, Range, Slow};
-pub(crate) use mixed::draw_admin_race;
-pub use mixed::{draw_mixed, draw_race};
-pub use names::{On, Vantage};
-pub use orderly::draw_orderly;
+pub use fault_profile::{ClockError, FaultProfile, Range, SlowMessages};
+pub use generate::{generate, generate_for};
+pub(crate) use mixed::generate_admin_race;
+pub use mixed::{generate_mixed, generate_race};
+pub use names::{IntrospectingClient, NodeSelector};
+pub use race_free::generate_race_free;
 pub use read::PlanError;
-pub(crate) use recovery::draw_recoveries;
-pub use settings::{Callers, Codes, Gossip, Link, Tokens};
+pub(crate) use recovery::generate_recoveries;
+pub use scripted::{RECONNECT_MS, generate_scripted};
+pub use scripted_http::generate_scripted_http;
+pub use settings::{CallerSettings, CodePolicy, GossipSettings, LinkSetting, TokenSettings};
 pub use step::Step;
 #[doc(hidden)]
 pub use symbolon_engine::Chance;
-pub use symbolon_engine::{KeyedRng, Shift, Span};
-pub use verb::Verb;
+pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 
-/// The most nodes that a plan may ask for.
+/// The maximum number of nodes in a plan.
 pub const MAX_NODES: usize = 100;
 
-/// The most steps and expectations of a plan.
+/// The maximum total number of steps and expectations in a plan.
 pub const MAX_ACTS: usize = 10_000;
 
 /// The version of the plan language. A plan that names a later one is refused.
@@ -83,20 +85,20 @@ pub struct Plan {
     /// The version of the plan language, [`VERSION`].
     #[serde(default = "version")]
     pub version: u32,
-    /// What happens in the plan, and what is promised, in a few sentences.
+    /// A short description of the scenario and the guarantee that it tests.
     pub story: String,
-    /// The seed of everything that the plan leaves to chance, such as the latency of one message.
+    /// The seed for all random choices during the run, such as message latencies.
     #[serde(default)]
     pub seed: u64,
-    /// Whether steps that cannot be done when their turn comes are skipped, as in drawn and shrunk plans. Otherwise
-    /// they fail the run.
+    /// Whether a step that cannot run is skipped, as in generated and shrunk plans. Otherwise it fails the run.
     #[serde(default, rename = "lenient", alias = "forgiving", skip_serializing_if = "is_default")]
     pub forgiving: bool,
     /// Whether names such as `t*` are [`patterns`], which a step resolves to an existing object when it begins.
     #[serde(default, skip_serializing_if = "is_default")]
     pub patterns: bool,
-    /// Whether nodes in turmoil mode use the real algorithms. Simulated ones have the same sizes and failures, and are
-    /// much faster. Errands require them, because they sign with them and verify thousands of signatures.
+    /// Whether nodes in turmoil mode use the real algorithms. Simulated ones have the same sizes and failures, and
+    /// are much faster. Scripted operations require the simulated ones, because they sign with them and verify
+    /// thousands of signatures.
     #[serde(default, skip_serializing_if = "is_default")]
     pub real_cryptography: bool,
     /// Whether nodes in turmoil mode store their data with the production SQLite code.
@@ -133,18 +135,18 @@ pub struct Plan {
     /// Faults may last until this time. All faults end when it has come and all acts are done.
     #[serde(default, skip_serializing_if = "is_default")]
     pub until: Span,
-    /// The nodes that heal in the end; the others stay cut off for ever. Empty: all heal.
+    /// The nodes that recover when faults end. The others stay isolated permanently. If empty, all nodes recover.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub heals: Vec<String>,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub gossip: Gossip,
+    pub gossip: GossipSettings,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub tokens: Tokens,
+    pub tokens: TokenSettings,
     /// Whether nodes have a port for replica links, and whether they require a secret on it.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub link: Link,
+    pub link: LinkSetting,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub callers: Callers,
+    pub callers: CallerSettings,
     #[serde(default, rename = "faults", alias = "weather", skip_serializing_if = "is_default")]
     pub weather: FaultProfile,
     /// The error of each inaccurate clock, by node name.
@@ -172,15 +174,15 @@ pub enum Start {
 /// A step or an expectation, with its line in the file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Act {
-    /// The line of the file, from 1; 0 in a plan that was drawn.
+    /// The 1-based line in the file, or 0 in a generated plan.
     pub line: usize,
     /// The heading of a scene that begins with this act.
     pub scene: Option<String>,
-    pub what: What,
+    pub what: PlanItem,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum What {
+pub enum PlanItem {
     Step(Step),
     Expect(Expect),
 }
@@ -208,10 +210,10 @@ impl Plan {
             without_capabilities: Vec::new(),
             until: Span::default(),
             heals: Vec::new(),
-            gossip: Gossip::default(),
-            tokens: Tokens::default(),
-            link: Link::default(),
-            callers: Callers::default(),
+            gossip: GossipSettings::default(),
+            tokens: TokenSettings::default(),
+            link: LinkSetting::default(),
+            callers: CallerSettings::default(),
             weather: FaultProfile::default(),
             clocks: BTreeMap::new(),
             acts: Vec::new(),
@@ -225,7 +227,7 @@ impl Plan {
     pub fn parse(file: &str, text: &str) -> Result<Plan, PlanError> {
         let text = symbolon_engine::text::normalize(text);
         let plan = read::read(file, &text)?;
-        check::check(file, &text, &plan)?;
+        validate::check(file, &text, &plan)?;
         Ok(plan)
     }
 
@@ -236,48 +238,48 @@ impl Plan {
 
     pub fn steps(&self) -> impl Iterator<Item = &Step> {
         self.acts.iter().filter_map(|act| match &act.what {
-            What::Step(step) => Some(step),
-            What::Expect(_) => None,
+            PlanItem::Step(step) => Some(step),
+            PlanItem::Expect(_) => None,
         })
     }
 
     pub fn has_errands(&self) -> bool {
-        self.steps().any(|step| matches!(step.verb, Verb::Errand(_)))
+        self.steps().any(|step| matches!(step.verb, StepAction::Errand(_)))
     }
 
     /// Whether the plan has operations of the mixed workload.
     pub fn has_workload(&self) -> bool {
-        self.steps().any(|step| matches!(step.verb, Verb::Perform(_)))
+        self.steps().any(|step| matches!(step.verb, StepAction::Perform(_)))
     }
 
     pub fn place(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }
 
-    pub fn heals(&self, place: usize) -> bool {
-        self.heals.is_empty() || self.heals.contains(&self.nodes[place])
+    pub fn heals(&self, index: usize) -> bool {
+        self.heals.is_empty() || self.heals.contains(&self.nodes[index])
     }
 
-    pub fn is_older(&self, place: usize) -> bool {
-        self.older.contains(&self.nodes[place])
+    pub fn is_older(&self, index: usize) -> bool {
+        self.older.contains(&self.nodes[index])
     }
 
     /// Whether a node runs this build, and not an earlier one.
-    pub fn is_current(&self, place: usize) -> bool {
-        !self.is_older(place) && !self.previous_release.contains(&self.nodes[place])
+    pub fn is_current(&self, index: usize) -> bool {
+        !self.is_older(index) && !self.previous_release.contains(&self.nodes[index])
     }
 
-    pub(crate) fn replicates_audit_log(&self, place: usize) -> bool {
-        self.is_current(place) && !self.without_capabilities.contains(&symbolon_core::state::Capability::AUDIT_LOG.0)
+    pub(crate) fn replicates_audit_log(&self, index: usize) -> bool {
+        self.is_current(index) && !self.without_capabilities.contains(&symbolon_core::state::Capability::AUDIT_LOG.0)
     }
 
-    pub fn is_newcomer(&self, place: usize) -> bool {
-        self.newcomers.contains(&self.nodes[place])
+    pub fn is_newcomer(&self, index: usize) -> bool {
+        self.newcomers.contains(&self.nodes[index])
     }
 
     /// Whether a node runs from the beginning.
-    pub fn starts_first(&self, place: usize) -> bool {
-        !self.absent.contains(&self.nodes[place]) && !self.is_newcomer(place)
+    pub fn starts_first(&self, index: usize) -> bool {
+        !self.absent.contains(&self.nodes[index]) && !self.is_newcomer(index)
     }
 
     /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
@@ -285,17 +287,17 @@ impl Plan {
         self.cluster_key
             || !self.newcomers.is_empty()
             || self.expels()
-            || self.steps().any(|step| matches!(step.verb, Verb::Leave(_)))
+            || self.steps().any(|step| matches!(step.verb, StepAction::Leave(_)))
     }
 
     /// Whether a step expels a node.
     pub fn expels(&self) -> bool {
-        self.steps().any(|step| matches!(step.verb, Verb::Expel(_)))
+        self.steps().any(|step| matches!(step.verb, StepAction::Expel(_)))
     }
 
     /// Whether a node is a member, which means that the other nodes pin it.
-    pub fn invites(&self, place: usize) -> bool {
-        !self.uninvited.contains(&self.nodes[place])
+    pub fn invites(&self, index: usize) -> bool {
+        !self.uninvited.contains(&self.nodes[index])
     }
 
     /// How long a node may take to serve while faults persist, in milliseconds. Waits for unreachable peers and their
@@ -328,3 +330,16 @@ fn version() -> u32 {
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    CallerSettings as Callers, ClientExpectation as ClientIs, ClockShift as Shift, CodePolicy as Codes,
+    GossipSettings as Gossip, IntrospectingClient as Vantage, LinkSetting as Link, NodeSelector as On,
+    PlanItem as What, RECONNECT_MS as MEET_MS, ScopeExpectation as ScopeIs, SessionExpectation as SessionIs,
+    SessionLiveness as Pulse, SlowMessages as Slow, StepAction as Verb, TokenActivity as Activity,
+    TokenExpectation as TokenIs, TokenSettings as Tokens, action as verb, generate as draw,
+    generate_busy as draw_busy, generate_busy_for as draw_busy_for, generate_candidate as draw_candidate,
+    generate_codes as draw_codes, generate_for as draw_for, generate_race_free as draw_orderly,
+    generate_scripted as draw_everyday, generate_scripted_http as draw_everyday_http,
+};

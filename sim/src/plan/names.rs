@@ -1,36 +1,35 @@
-//! Names of nodes and clients in steps and expectations: `on` names nodes, and a vantage names the client that
-//! introspects a token.
+//! References to nodes and clients in steps and expectations.
 
 use serde::{Deserialize, Serialize};
 
 /// The nodes that a step acts on, or that an expectation looks at: a name, a list of names, or `"all"`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged, expecting = "`on` must be a node name, a list of node names, or \"all\"")]
-pub enum On {
+pub enum NodeSelector {
     /// One node, or `"all"`.
     One(String),
     Many(Vec<String>),
 }
 
 /// The client that introspects a token. `None` stands for the client that got the token.
-pub type Vantage = Option<String>;
+pub type IntrospectingClient = Option<String>;
 
-impl Default for On {
-    fn default() -> On {
-        On::One("all".into())
+impl Default for NodeSelector {
+    fn default() -> NodeSelector {
+        NodeSelector::One("all".into())
     }
 }
 
-impl On {
+impl NodeSelector {
     /// The positions of the named nodes in `nodes`.
     ///
     /// # Errors
     /// The first name that is not in `nodes`.
     pub fn resolve(&self, nodes: &[String]) -> Result<Vec<usize>, String> {
         let names = match self {
-            On::One(all) if all == "all" => return Ok((0..nodes.len()).collect()),
-            On::One(name) => std::slice::from_ref(name),
-            On::Many(names) => names,
+            NodeSelector::One(all) if all == "all" => return Ok((0..nodes.len()).collect()),
+            NodeSelector::One(name) => std::slice::from_ref(name),
+            NodeSelector::Many(names) => names,
         };
         names.iter().map(|name| nodes.iter().position(|node| node == name).ok_or_else(|| name.clone())).collect()
     }
@@ -38,16 +37,16 @@ impl On {
     /// True if the node itself is named. `"all"` names no single node.
     pub fn names(&self, node: &str) -> bool {
         match self {
-            On::One(name) => name == node,
-            On::Many(names) => names.iter().any(|name| name == node),
+            NodeSelector::One(name) => name == node,
+            NodeSelector::Many(names) => names.iter().any(|name| name == node),
         }
     }
 
-    /// The names as text for people.
+    /// The names, formatted for reports.
     pub fn label(&self) -> String {
         match self {
-            On::One(name) => name.clone(),
-            On::Many(names) => names.join(" "),
+            NodeSelector::One(name) => name.clone(),
+            NodeSelector::Many(names) => names.join(" "),
         }
     }
 }
@@ -58,8 +57,8 @@ pub(super) fn numbered(count: usize) -> Vec<String> {
 }
 
 /// The name of the node with this index, unless the plan names its nodes itself.
-pub(super) fn name(place: u64) -> String {
-    format!("n{}", place + 1)
+pub(super) fn name(index: u64) -> String {
+    format!("n{}", index + 1)
 }
 
 /// Reads and writes the nodes of a plan: `nodes = 3`, or `nodes = ["n1", "n2"]`.
@@ -77,11 +76,11 @@ pub(super) mod nodes {
     }
 
     pub fn serialize<S: Serializer>(nodes: &[String], serializer: S) -> Result<S::Ok, S::Error> {
-        let whole = match nodes == numbered(nodes.len()) {
+        let repr = match nodes == numbered(nodes.len()) {
             true => Nodes::Count(nodes.len()),
             false => Nodes::Names(nodes.to_vec()),
         };
-        whole.serialize(serializer)
+        repr.serialize(serializer)
     }
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {

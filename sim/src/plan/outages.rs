@@ -2,8 +2,8 @@
 
 use symbolon_core::testkit::{PASSWORD, USER};
 
-use super::draw::{FIRST_MS, step};
-use super::verb::*;
+use super::action::*;
+use super::generate::{FIRST_STEP_MS, step};
 use super::{KeyedRng, Span, Step};
 
 const SHARE_PERMILLE: u64 = 80;
@@ -17,7 +17,7 @@ pub(super) fn app_outage(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(SHARE_PERMILLE) {
         return Vec::new();
     }
-    let (on, at_ms) = (chance.at(0).below(nodes), chance.at(1).between(FIRST_MS + 500, 4_000));
+    let (on, at_ms) = (chance.at(0).below(nodes), chance.at(1).between(FIRST_STEP_MS + 500, 4_000));
     let (client, session, code) = (APP.to_owned(), SESSION.to_owned(), CODE.to_owned());
     let auth = Auth::ClientSecretBasic;
     let create = CreateClient { client: client.clone(), auth, app: true, hears: true, ..CreateClient::default() };

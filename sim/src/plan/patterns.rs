@@ -5,15 +5,15 @@
 
 use symbolon_engine::RunMode;
 
-use super::{Plan, Verb, What};
-use crate::worlds::core_mode::{self, Planted};
-use crate::worlds::turmoil_mode;
+use super::{Plan, PlanItem, StepAction};
+use crate::modes::core_mode::{self, ActiveMutant};
+use crate::modes::turmoil_mode;
 
 /// The simulation that a plan was generated for. The names that its patterns resolve to depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Origin {
     pub is_turmoil: bool,
-    pub planted: Option<Planted>,
+    pub planted: Option<ActiveMutant>,
 }
 
 /// Whether this name is a pattern, provided that its plan enables patterns.
@@ -31,28 +31,28 @@ pub fn unmatched(pattern: &str) -> String {
     format!("{}-missing", first.trim_end_matches('*'))
 }
 
-impl Verb {
+impl StepAction {
     /// The names in this verb that may be patterns, each with the kind of object that it refers to.
     pub fn targets_mut(&mut self) -> Vec<(&'static str, &mut String)> {
         match self {
-            Verb::EditClient(verb) => vec![("client", &mut verb.client)],
-            Verb::DeleteClient(verb) => vec![("client", &mut verb.client)],
-            Verb::RotateSecret(verb) => vec![("client", &mut verb.client)],
-            Verb::Token(verb) => vec![("client", &mut verb.client)],
-            Verb::Revoke(verb) => vec![("token", &mut verb.token)],
-            Verb::Introspect(verb) => {
+            StepAction::EditClient(verb) => vec![("client", &mut verb.client)],
+            StepAction::DeleteClient(verb) => vec![("client", &mut verb.client)],
+            StepAction::RotateSecret(verb) => vec![("client", &mut verb.client)],
+            StepAction::Token(verb) => vec![("client", &mut verb.client)],
+            StepAction::Revoke(verb) => vec![("token", &mut verb.token)],
+            StepAction::Introspect(verb) => {
                 let by = verb.by.as_mut().map(|by| ("client", by));
                 std::iter::once(("token", &mut verb.token)).chain(by).collect()
             }
-            Verb::Logout(verb) => vec![("session", &mut verb.session)],
-            Verb::Login(verb) => vec![("user", &mut verb.user)],
-            Verb::SetPassword(verb) => vec![("user", &mut verb.user)],
-            Verb::DisableUser(verb) => vec![("user", &mut verb.user)],
-            Verb::EnableUser(verb) => vec![("user", &mut verb.user)],
-            Verb::DeleteUser(verb) => vec![("user", &mut verb.user)],
-            Verb::Join(verb) => vec![("invitation", &mut verb.invitation)],
-            Verb::RemoveScope(verb) => vec![("scope", &mut verb.scope)],
-            Verb::Remove(verb) => vec![("member", &mut verb.member)],
+            StepAction::Logout(verb) => vec![("session", &mut verb.session)],
+            StepAction::Login(verb) => vec![("user", &mut verb.user)],
+            StepAction::SetPassword(verb) => vec![("user", &mut verb.user)],
+            StepAction::DisableUser(verb) => vec![("user", &mut verb.user)],
+            StepAction::EnableUser(verb) => vec![("user", &mut verb.user)],
+            StepAction::DeleteUser(verb) => vec![("user", &mut verb.user)],
+            StepAction::Join(verb) => vec![("invitation", &mut verb.invitation)],
+            StepAction::RemoveScope(verb) => vec![("scope", &mut verb.scope)],
+            StepAction::Remove(verb) => vec![("member", &mut verb.member)],
             _ => Vec::new(),
         }
     }
@@ -73,7 +73,7 @@ impl Plan {
         self.patterns = false;
         // A run that fails early leaves its later steps unresolved.
         for act in &mut self.acts {
-            let What::Step(step) = &mut act.what else { continue };
+            let PlanItem::Step(step) = &mut act.what else { continue };
             for (_, name) in step.verb.targets_mut().into_iter().filter(|(_, name)| is_pattern(name)) {
                 *name = unmatched(name);
             }

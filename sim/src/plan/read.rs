@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 use serde::Deserialize;
-use symbolon_core::characters::Suspect;
+use symbolon_core::characters::SuspiciousChar;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
-use super::{Act, Expect, MAX_ACTS, On, Plan, Span, Step, VERSION, Verb, What, hints};
+use super::{Act, Expect, MAX_ACTS, NodeSelector, Plan, PlanItem, Span, Step, StepAction, VERSION, hints};
 
 /// The keys whose text is only displayed.
-const PROSE: [&str; 4] = ["story", "scene", "name", "description"];
+const FREE_TEXT_KEYS: [&str; 4] = ["story", "scene", "name", "description"];
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {problem}")]
@@ -24,7 +24,7 @@ pub struct PlanError {
 }
 
 /// A mistake in a plan file, and its byte offset.
-struct Broken {
+struct ParseError {
     offset: usize,
     problem: String,
 }
@@ -36,17 +36,17 @@ struct StepHead {
     scene: Option<String>,
     at: Option<Span>,
     #[serde(default)]
-    on: On,
+    on: NodeSelector,
     #[serde(default)]
     refused: bool,
 }
 
 /// Reads the text of a plan. [`super::check`] then checks the names in it.
 pub(super) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
-    plan(text).map_err(|broken| PlanError {
+    parse_plan(text).map_err(|error| PlanError {
         file: file.into(),
-        line: line_of(text, broken.offset),
-        problem: hints::explain(text, broken.offset, broken.problem),
+        line: line_of(text, error.offset),
+        problem: hints::explain(text, error.offset, error.problem),
     })
 }
 
@@ -69,32 +69,33 @@ fn line_of(text: &str, offset: usize) -> usize {
     text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1
 }
 
-fn plan(text: &str) -> Result<Plan, Broken> {
+fn parse_plan(text: &str) -> Result<Plan, ParseError> {
     let document = DeTable::parse(text)?;
-    let whole = document.span();
+    let document_span = document.span();
     let mut table = document.into_inner();
-    version(&table)?;
+    check_version(&table)?;
     check_characters(text, &table)?;
-    let steps = tables(&mut table, "step")?;
-    let expects = tables(&mut table, "expect")?;
-    let mut plan = head(Spanned::new(whole, table))?;
+    let steps = take_tables(&mut table, "step")?;
+    let expects = take_tables(&mut table, "expect")?;
+    let mut plan = parse_header(Spanned::new(document_span, table))?;
     let mut acts = Vec::with_capacity(steps.len() + expects.len());
     for step in steps {
         let (start, line) = (step.span().start, line_of(text, step.span().start));
         let (scene, step) = read_step(step)?;
-        acts.push((start, Act { line, scene, what: What::Step(step) }));
+        acts.push((start, Act { line, scene, what: PlanItem::Step(step) }));
     }
     for expect in expects {
         let (start, line) = (expect.span().start, line_of(text, expect.span().start));
         let mut expect: Expect = from_table(expect)?;
-        acts.push((start, Act { line, scene: expect.scene.take(), what: What::Expect(expect) }));
+        acts.push((start, Act { line, scene: expect.scene.take(), what: PlanItem::Expect(expect) }));
     }
     if acts.len() > MAX_ACTS {
-        return Err(Broken {
+        return Err(ParseError {
             offset: acts[MAX_ACTS].0,
             problem: format!("a plan may have at most {MAX_ACTS} steps and expectations"),
         });
     }
+    // TOML parses steps and expectations into separate arrays. Their offsets restore the order of the file.
     acts.sort_by_key(|(start, _)| *start);
     plan.story = plan.story.trim().into();
     plan.acts = acts.into_iter().map(|(_, act)| act).collect();
@@ -103,18 +104,18 @@ fn plan(text: &str) -> Result<Plan, Broken> {
 
 /// Reads everything but the acts. An error about an unknown key also lists `step` and `expect`, which are read
 /// elsewhere.
-fn head(table: Spanned<DeTable<'_>>) -> Result<Plan, Broken> {
+fn parse_header(table: Spanned<DeTable<'_>>) -> Result<Plan, ParseError> {
     let keys: Vec<usize> = table.get_ref().keys().map(|key| key.span().start).collect();
-    from_table(table).map_err(|mut broken| {
-        if broken.problem.starts_with("unknown field") && keys.contains(&broken.offset) {
-            broken.problem.push_str(", `step`, `expect`");
+    from_table(table).map_err(|mut error| {
+        if error.problem.starts_with("unknown field") && keys.contains(&error.offset) {
+            error.problem.push_str(", `step`, `expect`");
         }
-        broken
+        error
     })
 }
 
 /// Checks the version before anything else, because a later version may give every key another meaning.
-fn version(table: &DeTable<'_>) -> Result<(), Broken> {
+fn check_version(table: &DeTable<'_>) -> Result<(), ParseError> {
     let Some(version) = table.get("version") else { return Ok(()) };
     match version.get_ref() {
         DeValue::Integer(number) if number.as_str() == VERSION.to_string() => Ok(()),
@@ -125,39 +126,41 @@ fn version(table: &DeTable<'_>) -> Result<(), Broken> {
             };
             let problem =
                 format!("unsupported scenario format version {found}; this simulator reads version {VERSION}");
-            Err(at(version.span(), problem))
+            Err(error_at(version.span(), problem))
         }
     }
 }
 
 /// Refuses unintended characters in keys, names and durations. Two names that only look alike would be two things.
-fn check_characters(text: &str, table: &DeTable<'_>) -> Result<(), Broken> {
+fn check_characters(text: &str, table: &DeTable<'_>) -> Result<(), ParseError> {
     table.iter().try_for_each(|(key, value)| {
         let name: &str = key.get_ref();
-        match Suspect::in_identifier(name, text.get(key.span()).unwrap_or(name)) {
-            Some(suspect) => Err(at(key.span(), format!("the key {name:?} contains {suspect}"))),
-            None if PROSE.contains(&name) => Ok(()),
+        match SuspiciousChar::in_identifier(name, text.get(key.span()).unwrap_or(name)) {
+            Some(suspect) => Err(error_at(key.span(), format!("the key {name:?} contains {suspect}"))),
+            None if FREE_TEXT_KEYS.contains(&name) => Ok(()),
             None => check_value(text, name, value),
         }
     })
 }
 
-fn check_value(text: &str, key: &str, value: &Spanned<DeValue<'_>>) -> Result<(), Broken> {
+fn check_value(text: &str, key: &str, value: &Spanned<DeValue<'_>>) -> Result<(), ParseError> {
     match value.get_ref() {
         DeValue::Table(table) => check_characters(text, table),
         DeValue::Array(items) => items.iter().try_for_each(|item| check_value(text, key, item)),
-        DeValue::String(string) => match Suspect::in_identifier(string, text.get(value.span()).unwrap_or(string)) {
-            Some(suspect) => Err(at(value.span(), format!("the value of `{key}` contains {suspect}"))),
-            None => Ok(()),
-        },
+        DeValue::String(string) => {
+            match SuspiciousChar::in_identifier(string, text.get(value.span()).unwrap_or(string)) {
+                Some(suspect) => Err(error_at(value.span(), format!("the value of `{key}` contains {suspect}"))),
+                None => Ok(()),
+            }
+        }
         _ => Ok(()),
     }
 }
 
 /// Takes the list `[[key]]` out of the table.
-fn tables<'i>(table: &mut DeTable<'i>, key: &str) -> Result<Vec<Spanned<DeTable<'i>>>, Broken> {
+fn take_tables<'i>(table: &mut DeTable<'i>, key: &str) -> Result<Vec<Spanned<DeTable<'i>>>, ParseError> {
     let Some(found) = table.remove(key) else { return Ok(Vec::new()) };
-    let wrong = |span| at(span, format!("`{key}` must be an array of tables; write [[{key}]]"));
+    let wrong = |span| error_at(span, format!("`{key}` must be an array of tables; write [[{key}]]"));
     let span = found.span();
     let DeValue::Array(items) = found.into_inner() else { return Err(wrong(span)) };
     items
@@ -172,31 +175,31 @@ fn tables<'i>(table: &mut DeTable<'i>, key: &str) -> Result<Vec<Spanned<DeTable<
         .collect()
 }
 
-fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Broken> {
+fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), ParseError> {
     let span = step.span();
     let mut table = step.into_inner();
-    let Some(verb) = table.remove("do") else {
-        return Err(at(span, "a step requires `do`, such as do = { create-client = \"shop\" }".into()));
+    let Some(action) = table.remove("do") else {
+        return Err(error_at(span, "a step requires `do`, such as do = { create-client = \"shop\" }".into()));
     };
     let head: StepHead = from_table(Spanned::new(span, table))?;
-    let span = verb.span();
-    let DeValue::Table(verb) = verb.into_inner() else {
-        return Err(at(span, "`do` must be a table, such as do = { create-client = \"shop\" }".into()));
+    let span = action.span();
+    let DeValue::Table(action) = action.into_inner() else {
+        return Err(error_at(span, "`do` must be a table, such as do = { create-client = \"shop\" }".into()));
     };
-    let mut keys = verb.keys().filter_map(|key| Verb::canonical_key(key.get_ref()));
+    let mut keys = action.keys().filter_map(|key| StepAction::canonical_key(key.get_ref()));
     let Some(key) = keys.next() else {
-        let first = verb.keys().min_by_key(|key| key.span().start);
-        return Err(at(span, hints::unknown_action(first.map(|key| key.get_ref().as_ref()))));
+        let first = action.keys().min_by_key(|key| key.span().start);
+        return Err(error_at(span, hints::unknown_action(first.map(|key| key.get_ref().as_ref()))));
     };
     if let Some(second) = keys.next() {
-        return Err(at(
+        return Err(error_at(
             span,
             format!("a step must have exactly one action, but this one has `{key}` and `{second}`"),
         ));
     }
     drop(keys);
-    let verb = Verb::read(key, deserializer(Spanned::new(span, verb)))?;
-    Ok((head.scene, Step { at: head.at, on: head.on, refused: head.refused, verb }))
+    let action = StepAction::read(key, deserializer(Spanned::new(span, action)))?;
+    Ok((head.scene, Step { at: head.at, on: head.on, refused: head.refused, verb: action }))
 }
 
 fn deserializer(table: Spanned<DeTable<'_>>) -> ValueDeserializer<'_> {
@@ -204,17 +207,17 @@ fn deserializer(table: Spanned<DeTable<'_>>) -> ValueDeserializer<'_> {
     ValueDeserializer::from(Spanned::new(span, DeValue::Table(table.into_inner())))
 }
 
-fn from_table<'de, T: Deserialize<'de>>(table: Spanned<DeTable<'de>>) -> Result<T, Broken> {
+fn from_table<'de, T: Deserialize<'de>>(table: Spanned<DeTable<'de>>) -> Result<T, ParseError> {
     Ok(T::deserialize(deserializer(table))?)
 }
 
-fn at(span: Range<usize>, problem: String) -> Broken {
-    Broken { offset: span.start, problem }
+fn error_at(span: Range<usize>, problem: String) -> ParseError {
+    ParseError { offset: span.start, problem }
 }
 
-impl From<Error> for Broken {
-    fn from(error: Error) -> Broken {
+impl From<Error> for ParseError {
+    fn from(error: Error) -> ParseError {
         let problem = error.message().lines().next().unwrap_or_default().into();
-        Broken { offset: error.span().map_or(0, |span| span.start), problem }
+        ParseError { offset: error.span().map_or(0, |span| span.start), problem }
     }
 }

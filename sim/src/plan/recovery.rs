@@ -1,10 +1,10 @@
 //! Generates disasters: a user of the users file is revoked, and then nodes lose their databases or are restored from
 //! older backups, often while the peers that know of the revocation are down.
 
-use super::draw::{FIRST_MS, one_of, step, weather};
-use super::verb::*;
-use super::{Act, KeyedRng, Plan, Shift, Span, Start, Step, What};
-use crate::worlds::simulated::{FILE_PASSWORD, FILE_USER};
+use super::action::*;
+use super::generate::{FIRST_STEP_MS, one_of, random_profile, step};
+use super::{Act, ClockShift, KeyedRng, Plan, PlanItem, Span, Start, Step};
+use crate::modes::simulated::{FILE_PASSWORD, FILE_USER};
 
 /// The label of this generator's random draws.
 const DISASTERS: u64 = 70;
@@ -17,7 +17,7 @@ const RECOVERY_MS: u64 = 3_000;
 
 /// A plan in which one node recovers repeatedly over a lossy network. The cluster is otherwise idle, so a single
 /// revocation is all that the backup lacks. In busier plans, the transfer of other changes would conceal its loss.
-pub(crate) fn draw_recoveries(seed: u64) -> Plan {
+pub(crate) fn generate_recoveries(seed: u64) -> Plan {
     let chance = KeyedRng::of(seed, DISASTERS).at(200);
     let nodes = one_of(chance.at(0), &[2, 2, 3]);
     let (victim, last_ms) = (chance.at(1).below(nodes), (RECOVERIES + 1) * RECOVERY_MS);
@@ -41,8 +41,8 @@ pub(crate) fn draw_recoveries(seed: u64) -> Plan {
     }
     // A replacement machine whose clock is slow starts with a lower incarnation than its predecessor had.
     if chance.at(5).permille(500) {
-        let (at_ms, time) = (last_ms + RECOVERY_MS, BootTime::Shifted(Shift(-5_000)));
-        steps.push(step(at_ms, victim, LoseDisk { yes: Yes, lasts: None }.into()));
+        let (at_ms, time) = (last_ms + RECOVERY_MS, BootTime::Shifted(ClockShift(-5_000)));
+        steps.push(step(at_ms, victim, LoseDisk { yes: TrueFlag, lasts: None }.into()));
         steps.push(step(at_ms, victim, BootClock { time, lasts: Some(Span::of_ms(RECOVERY_MS)) }.into()));
     }
     steps.sort_by_key(|step| step.at);
@@ -52,8 +52,8 @@ pub(crate) fn draw_recoveries(seed: u64) -> Plan {
         forgiving: true,
         start: Start::Acquainted,
         until: Span::of_ms(last_ms + 2 * RECOVERY_MS),
-        weather: weather(chance.at(7), chance.at(8)),
-        acts: steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) }).collect(),
+        weather: random_profile(chance.at(7), chance.at(8)),
+        acts: steps.into_iter().map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) }).collect(),
         ..Plan::of(nodes as usize)
     };
     plan.weather.lost_replies = chance.at(9).between(100, 400);
@@ -70,7 +70,7 @@ pub(super) fn disasters(seed: u64, nodes: u64) -> Vec<Step> {
         return Vec::new();
     }
     let victim = chance.at(1).below(nodes);
-    let backup_ms = chance.at(2).between(FIRST_MS + 1000, 2500);
+    let backup_ms = chance.at(2).between(FIRST_STEP_MS + 1000, 2500);
     let revoked_ms = backup_ms + chance.at(3).between(100, 1000);
     let disaster_ms = revoked_ms + chance.at(4).between(300, 3000);
     let (user, password) = (FILE_USER.to_owned(), FILE_PASSWORD.to_owned());
@@ -94,12 +94,12 @@ pub(super) fn disasters(seed: u64, nodes: u64) -> Vec<Step> {
             steps.extend(data_loss(draw, node, backup_ms, disaster_ms));
         } else if fate == 0 {
             let lasts = Some(Span::of_ms(draw.at(1).between(1500, 5000)));
-            steps.push(step(disaster_ms - 1, node, Kill { yes: Yes, lasts }.into()));
+            steps.push(step(disaster_ms - 1, node, Kill { yes: TrueFlag, lasts }.into()));
         }
     }
     if chance.at(9).permille(400) {
         let accept_ms = disaster_ms + chance.at(10).between(800, 3000);
-        steps.push(step(accept_ms, victim, AcceptDatabase { yes: Yes }.into()));
+        steps.push(step(accept_ms, victim, AcceptDatabase { yes: TrueFlag }.into()));
     }
     steps
 }
@@ -108,8 +108,8 @@ pub(super) fn disasters(seed: u64, nodes: u64) -> Vec<Step> {
 fn data_loss(draw: KeyedRng, node: u64, backup_ms: u64, at_ms: u64) -> Vec<Step> {
     let lasts = Some(Span::of_ms(draw.at(2).between(0, 500)));
     match draw.at(3).below(4) {
-        0 => vec![step(at_ms, node, LoseDisk { yes: Yes, lasts }.into())],
-        1 => vec![step(at_ms, node, TearDisk { yes: Yes, lasts }.into())],
+        0 => vec![step(at_ms, node, LoseDisk { yes: TrueFlag, lasts }.into())],
+        1 => vec![step(at_ms, node, TearDisk { yes: TrueFlag, lasts }.into())],
         _ => vec![
             step(backup_ms, node, Backup { backup: BACKUP.into() }.into()),
             step(at_ms, node, Restore { backup: BACKUP.into(), new_machine: false, lasts }.into()),

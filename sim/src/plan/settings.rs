@@ -9,10 +9,10 @@ use super::Span;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub struct Gossip {
+pub struct GossipSettings {
     /// The time between two gossip rounds of an idle node.
     pub interval: Option<Span>,
-    /// A peer that is known to hold the same state is still asked this often.
+    /// The longest interval between rounds with a peer that is known to have the same state.
     pub heartbeat: Option<Span>,
     /// The number of peers that a node gossips with in each interval.
     pub fanout: Option<usize>,
@@ -28,7 +28,7 @@ pub struct Gossip {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub struct Tokens {
+pub struct TokenSettings {
     /// Lifetime of access tokens.
     pub access_ttl: Option<Span>,
     /// A signing key signs for this long.
@@ -37,13 +37,13 @@ pub struct Tokens {
     pub jwks_max_age: Option<Span>,
     /// How nodes make sure that a code is used only once.
     #[serde(skip_serializing_if = "super::is_default")]
-    pub codes: Codes,
+    pub codes: CodePolicy,
 }
 
 /// What callers do in turmoil mode besides the steps of the plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub struct Callers {
+pub struct CallerSettings {
     /// The share of administrators' changes that ask to wait for peers, in thousandths.
     pub wait_permille: u64,
     /// The longest time between two requests for `/readyz` to a node. Without it, nodes are not polled.
@@ -54,7 +54,7 @@ pub struct Callers {
 /// that port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Link {
+pub enum LinkSetting {
     /// There is no port for replica links, and all frames go over HTTP.
     #[default]
     None,
@@ -69,16 +69,16 @@ pub enum Link {
 /// How nodes make sure that a code is used only once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Codes {
-    /// Any node issues tokens for a code at once. If the code was used twice, both uses become void when the two nodes
-    /// sync.
+pub enum CodePolicy {
+    /// Any node redeems a code immediately. If it was redeemed twice, both sets of tokens are revoked when the two
+    /// nodes sync.
     #[default]
     Eventual,
     /// A node issues tokens for a code only when a majority of nodes has recorded its use.
     Strict,
 }
 
-impl Gossip {
+impl GossipSettings {
     pub fn config(&self) -> GossipConfig {
         let default = GossipConfig::default();
         let or = |span: Option<Span>, default: Duration| span.map_or(default, |span| span.0);
@@ -99,7 +99,7 @@ impl Gossip {
     }
 }
 
-impl Tokens {
+impl TokenSettings {
     pub fn config(&self) -> TokenConfig {
         let default = TokenConfig::default();
         let or = |span: Option<Span>, default: Duration| span.map_or(default, |span| span.0);
@@ -107,7 +107,7 @@ impl Tokens {
             access_ttl: or(self.access_ttl, default.access_ttl),
             key_lifetime: or(self.key_lifetime, default.key_lifetime),
             jwks_max_age: or(self.jwks_max_age, default.jwks_max_age),
-            strict_codes: self.codes == Codes::Strict,
+            strict_codes: self.codes == CodePolicy::Strict,
             ..default
         }
     }

@@ -3,12 +3,12 @@
 //! A step that creates an object has a concrete name. Other steps use [`patterns`](super::patterns), so they act on an
 //! object that exists when they run.
 
-use symbolon_core::state::Kind;
+use symbolon_core::state::CollectionInfo;
 use symbolon_core::testkit::{PASSWORD, USER};
 
-use super::draw::{AUDITOR, FIRST_MS, STORM_MS, step};
+use super::action::*;
+use super::generate::{AUDITOR, FAULT_PHASE_MS, FIRST_STEP_MS, step};
 use super::names::name;
-use super::verb::*;
 use super::{KeyedRng, Step};
 
 /// The number of names for tokens and sessions. A later one may reuse the name of an earlier one.
@@ -17,23 +17,23 @@ const SESSIONS: u64 = 4;
 /// The interval between the first steps, which create the targets of the later ones.
 const SETUP_MS: u64 = 300;
 /// Random requests begin at this time, after the first objects have been created.
-const REQUESTS_FROM_MS: u64 = FIRST_MS + 2 * SETUP_MS;
+const REQUESTS_FROM_MS: u64 = FIRST_STEP_MS + 2 * SETUP_MS;
 
-fn create_client(client: String, audits: bool) -> Verb {
+fn create_client(client: String, audits: bool) -> StepAction {
     CreateClient { client, auth: Auth::ClientSecretPost, audits, ..CreateClient::default() }.into()
 }
 
 /// A request at a random time, on a random node.
-fn anywhere(chance: KeyedRng, nodes: u64, verb: Verb) -> Step {
-    step(chance.at(7).between(REQUESTS_FROM_MS, STORM_MS), chance.at(8).below(nodes), verb)
+fn random_step(rng: KeyedRng, nodes: u64, verb: StepAction) -> Step {
+    step(rng.at(7).between(REQUESTS_FROM_MS, FAULT_PHASE_MS), rng.at(8).below(nodes), verb)
 }
 
 /// Requests that involve clients, scopes, tokens, sessions and keys.
-pub(super) fn clients(chance: KeyedRng, nodes: u64) -> Vec<Step> {
-    let (clients, scopes) = (chance.at(1).between(2, 8), chance.at(2).between(1, 4));
+pub(super) fn clients(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+    let (clients, scopes) = (rng.at(1).between(2, 8), rng.at(2).between(1, 4));
     // The setup runs twice, on different nodes, because the first node may be down or not ready yet.
     let setup = (0..2).flat_map(|n| {
-        let (at_ms, on) = (FIRST_MS + n * SETUP_MS, (chance.at(3).below(nodes) + n) % nodes);
+        let (at_ms, on) = (FIRST_STEP_MS + n * SETUP_MS, (rng.at(3).below(nodes) + n) % nodes);
         let token = Token { token: format!("t{n}"), client: "c*".into(), scope: None };
         [
             step(at_ms, on, create_client(format!("{AUDITOR}{n}"), true)),
@@ -42,7 +42,7 @@ pub(super) fn clients(chance: KeyedRng, nodes: u64) -> Vec<Step> {
         ]
     });
     let request = |n: u64| {
-        let draw = chance.at(1000 + n);
+        let draw = rng.at(1000 + n);
         let (client, token) = ("c*".to_owned(), "t*".to_owned());
         let numbered = |prefix: &str, count: u64| format!("{prefix}{}", draw.at(1).below(count));
         let verb = match draw.at(5).below(100) {
@@ -56,12 +56,12 @@ pub(super) fn clients(chance: KeyedRng, nodes: u64) -> Vec<Step> {
                 Login { user: USER.into(), password: PASSWORD.into(), name: Some(numbered("u", SESSIONS)) }.into()
             }
             32..=33 => Logout { session: "u*".into() }.into(),
-            34 if draw.at(10).below(4) == 0 => EndEverything { yes: Yes }.into(),
+            34 if draw.at(10).below(4) == 0 => EndEverything { yes: TrueFlag }.into(),
             34 => EndSessions { user: USER.into() }.into(),
             35..=58 => Token { token: numbered("t", TOKENS), client, scope: None }.into(),
             59..=63 => Revoke { token }.into(),
             64 => SetClusterKey { key: format!("k{n}") }.into(),
-            65 => RotateKey { yes: Yes }.into(),
+            65 => RotateKey { yes: TrueFlag }.into(),
             66 => WithdrawKey { of: name(draw.at(6).below(nodes)) }.into(),
             _ => {
                 let by = match draw.at(9).below(4) {
@@ -72,19 +72,19 @@ pub(super) fn clients(chance: KeyedRng, nodes: u64) -> Vec<Step> {
                 Introspect { token, by }.into()
             }
         };
-        anywhere(draw, nodes, verb)
+        random_step(draw, nodes, verb)
     };
-    setup.chain((0..chance.at(0).between(54, 60)).map(request)).collect()
+    setup.chain((0..rng.at(0).between(54, 60)).map(request)).collect()
 }
 
 /// In a third of all plans, administrators add, change, disable and delete users, who sign in meanwhile.
-pub(super) fn users(chance: KeyedRng, nodes: u64) -> Vec<Step> {
-    if !chance.permille(333) {
+pub(super) fn users(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+    if !rng.permille(333) {
         return Vec::new();
     }
     let add = |user: &str, password: String| AddUser { user: user.into(), password: Some(password), admin: false };
     let request = |n: u64| {
-        let draw = chance.at(100 + n);
+        let draw = rng.at(100 + n);
         // Alice is in the users file, so she exists from the beginning.
         let is_alice = draw.at(0).below(3) == 0;
         let user = if is_alice { USER } else { "eva|ivo" }.to_owned();
@@ -98,27 +98,28 @@ pub(super) fn users(chance: KeyedRng, nodes: u64) -> Vec<Step> {
             6 => DeleteUser { user }.into(),
             _ => Login { user, password: if is_alice { PASSWORD.into() } else { password }, name }.into(),
         };
-        anywhere(draw, nodes, verb)
+        random_step(draw, nodes, verb)
     };
-    let first = step(FIRST_MS + SETUP_MS, chance.at(2).below(nodes), add("eva", "password 0".into()).into());
-    std::iter::once(first).chain((0..chance.at(1).between(7, 15)).map(request)).collect()
+    let first = step(FIRST_STEP_MS + SETUP_MS, rng.at(2).below(nodes), add("eva", "password 0".into()).into());
+    std::iter::once(first).chain((0..rng.at(1).between(7, 15)).map(request)).collect()
 }
 
 /// In a third of all plans, puts and removes objects of any plain collection. A new collection is therefore tested
 /// without steps of its own.
-pub(super) fn collections(chance: KeyedRng, nodes: u64) -> Vec<Step> {
-    if !chance.permille(333) {
+pub(super) fn collections(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+    if !rng.permille(333) {
         return Vec::new();
     }
-    let any = Kind::plain().map(|(kind, _)| format!("{}/m*", kind.name)).collect::<Vec<_>>().join("|");
+    let any = CollectionInfo::plain().map(|(kind, _)| format!("{}/m*", kind.name)).collect::<Vec<_>>().join("|");
     let request = |n: u64| {
-        let draw = chance.at(100 + n);
-        let (kind, plain) = Kind::plain().nth(draw.at(0).below(Kind::plain().count() as u64) as usize)?;
+        let draw = rng.at(100 + n);
+        let (kind, plain) =
+            CollectionInfo::plain().nth(draw.at(0).below(CollectionInfo::plain().count() as u64) as usize)?;
         let verb = match draw.at(2).below(3) {
             0 => Remove { member: any.clone() }.into(),
             _ => Put { member: format!("{}/m{}", kind.name, draw.at(1).below(2)), fields: (plain.sample)(n) }.into(),
         };
-        Some(anywhere(draw, nodes, verb))
+        Some(random_step(draw, nodes, verb))
     };
-    (0..chance.at(1).between(4, 10)).filter_map(request).collect()
+    (0..rng.at(1).between(4, 10)).filter_map(request).collect()
 }

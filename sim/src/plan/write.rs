@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde::Serialize;
 use toml::ser::ValueSerializer;
 
-use super::{Act, On, Plan, What};
+use super::{Act, NodeSelector, Plan, PlanItem};
 
 /// The plan as the text of a TOML file.
 pub(super) fn write(plan: &Plan) -> String {
@@ -19,17 +19,17 @@ pub(super) fn write(plan: &Plan) -> String {
 }
 
 fn write_act(text: &mut String, act: &Act) -> std::fmt::Result {
-    let key = if matches!(act.what, What::Step(_)) { "step" } else { "expect" };
+    let key = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expect" };
     writeln!(text, "[[{key}]]")?;
     if let Some(scene) = &act.scene {
         writeln!(text, "scene = {}", inline(scene))?;
     }
     match &act.what {
-        What::Step(step) => {
+        PlanItem::Step(step) => {
             if let Some(at) = step.at {
                 writeln!(text, "at = {}", inline(&at))?;
             }
-            if step.on != On::default() {
+            if step.on != NodeSelector::default() {
                 writeln!(text, "on = {}", inline(&step.on))?;
             }
             if step.refused {
@@ -37,7 +37,7 @@ fn write_act(text: &mut String, act: &Act) -> std::fmt::Result {
             }
             writeln!(text, "do = {}", inline(&step.verb))
         }
-        What::Expect(expect) => {
+        PlanItem::Expect(expect) => {
             let table = toml::Table::try_from(expect).expect("an expectation is a table");
             table.iter().try_for_each(|(key, value)| writeln!(text, "{key} = {}", inline(value)))
         }

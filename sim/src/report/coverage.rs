@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
-use symbolon_core::state::{CredentialKind, TABLE};
+use symbolon_core::state::{COLLECTIONS, CredentialKind};
 use symbolon_engine::report::skipped;
 
 use crate::coverage::Situation;
-use crate::plan::verb::Kind;
-use crate::plan::{Span, Step, Verb, What};
-use crate::worlds::stage::end::Verdict;
-use crate::worlds::turmoil_mode::route_list;
+use crate::modes::runner::phases::Verdict;
+use crate::modes::turmoil_mode::route_list;
+use crate::plan::action::ActionKind;
+use crate::plan::{PlanItem, Span, Step, StepAction};
 
 type Counts = BTreeMap<String, u64>;
 
@@ -44,7 +44,7 @@ impl CoverageReport {
         let routes = route_list().into_iter().filter(|_| has_routes);
         CoverageReport {
             routes: routes.map(|(method, path)| (format!("{method} {path}"), 0)).collect(),
-            collections: TABLE.iter().map(|kind| (kind.name.into(), 0)).collect(),
+            collections: COLLECTIONS.iter().map(|kind| (kind.name.into(), 0)).collect(),
             credentials: CredentialKind::ALL.iter().map(|kind| (format!("{kind:?}"), 0)).collect(),
             points: Situation::of_seeds().map(|point| (point.name().into(), 0)).collect(),
             ..CoverageReport::default()
@@ -82,13 +82,13 @@ impl CoverageReport {
     fn add_pairs(&mut self, run: &Verdict) {
         let mut faults: Vec<(&Step, u64)> = Vec::new();
         for done in &run.acts {
-            let Some(What::Step(step)) = run.plan.acts.get(done.act).map(|act| &act.what) else { continue };
+            let Some(PlanItem::Step(step)) = run.plan.acts.get(done.act).map(|act| &act.what) else { continue };
             if done.saw.as_ref().is_ok_and(|saw| saw.starts_with(skipped::PREFIX)) {
                 continue;
             }
             faults.retain(|(fault, end_ms)| done.began_ms < *end_ms && !may_end(step, fault));
             let keys = serde_json::to_value(&step.verb).unwrap_or_default();
-            if step.verb.kind() == Kind::Request {
+            if step.verb.kind() == ActionKind::Request {
                 let name = keys["perform"].as_str().or(keys["operation"].as_str()).unwrap_or(step.verb.key());
                 let in_force: BTreeMap<_, _> = faults.iter().map(|(fault, _)| (fault.verb.key(), 1)).collect();
                 sum(self.pairs.entry(name.into()).or_default(), in_force);
@@ -105,8 +105,10 @@ impl CoverageReport {
 /// Whether a step can end a fault before its time is over.
 fn may_end(step: &Step, fault: &Step) -> bool {
     match step.verb {
-        Verb::Heal(_) => matches!(fault.verb, Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_)),
-        Verb::Restart(_) | Verb::Resume(_) => step.on == fault.on,
+        StepAction::Heal(_) => {
+            matches!(fault.verb, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_))
+        }
+        StepAction::Restart(_) | StepAction::Resume(_) => step.on == fault.on,
         _ => false,
     }
 }

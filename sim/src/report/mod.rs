@@ -1,10 +1,14 @@
-//! Reports of a run, for people and for programs: text and JSON. Nothing here decides whether a run passed.
+//! Text and JSON reports of a run. Nothing here decides whether a run passed.
 
 mod coverage;
 mod record;
 mod screen;
 
 pub use coverage::CoverageReport;
-pub use record::{ActRecord, Failed, NodeRecord, RunReport, Simulated};
+pub use record::{ActRecord, FailureRecord, NodeRecord, RunReport, SimulationRecord};
 pub use screen::Screen;
-pub use symbolon_engine::report::{out, remark};
+pub use symbolon_engine::report::{out, print_note};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{FailureRecord as Failed, SimulationRecord as Simulated, print_note as remark};

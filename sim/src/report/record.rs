@@ -3,36 +3,36 @@
 use serde::Serialize;
 use symbolon_engine::report::skipped;
 
+use crate::modes::ActResult;
+use crate::modes::live::api::GossipStats;
+use crate::modes::live::{ActOutcome, NodeTraffic};
 use crate::numbers::milliseconds;
-use crate::plan::{Act, Plan, What};
-use crate::worlds::Done;
-use crate::worlds::live::api::GossipStats;
-use crate::worlds::live::{ActOutcome, NodeTraffic};
+use crate::plan::{Act, Plan, PlanItem};
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct RunReport {
     pub plan: String,
-    /// The world in which the plan ran: `quick`, `whole` or `live`.
+    /// The mode in which the plan ran: `quick` (core), `whole` (turmoil) or `live`.
     pub world: &'static str,
-    /// Whether every step and expectation held, and every check.
+    /// Whether all steps, expectations and invariants passed.
     pub pass: bool,
     /// How long the run took, by the wall clock.
     pub elapsed_ms: f64,
-    /// Results that only simulated worlds provide; absent in the live world.
+    /// Results that only simulated modes provide. Absent in live mode.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub simulated: Option<Simulated>,
+    pub simulated: Option<SimulationRecord>,
     /// The steps and expectations of the plan that were reached, in their order.
     pub acts: Vec<ActRecord>,
-    /// Traffic and gossip of each node; empty in simulated worlds.
+    /// Traffic and gossip statistics per node. Empty in simulated modes.
     pub nodes: Vec<NodeRecord>,
     /// The number of expectations in the plan, including those that the run did not reach.
     #[serde(skip)]
     pub expectations: usize,
 }
 
-/// The results of a run that only simulated worlds provide.
+/// The results that only simulated modes provide.
 #[derive(Clone, Debug, Serialize)]
-pub struct Simulated {
+pub struct SimulationRecord {
     /// The seed of all random numbers that the plan does not fix.
     pub seed: u64,
     /// How long the nodes took to agree after the last fault ended; absent if they did not.
@@ -41,11 +41,11 @@ pub struct Simulated {
     /// A hash of everything that happened. The same plan and seed give the same hash in the same build.
     pub trace: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub failed: Option<Failed>,
+    pub failed: Option<FailureRecord>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Failed {
+pub struct FailureRecord {
     /// The name of the check, which stays the same in later versions.
     pub check: &'static str,
     /// When the check failed, in simulated time.
@@ -58,16 +58,16 @@ pub struct Failed {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct ActRecord {
-    /// The act's line in the plan; 0 for what the world does by itself, such as starting the nodes.
+    /// The line in the plan, or 0 for an implicit step such as starting the nodes.
     pub line: usize,
     pub on: String,
     pub title: String,
     pub pass: bool,
     /// The result of the act in words, or its error.
     pub saw: String,
-    /// How long the act took: simulated time in a simulated world.
+    /// The duration, which is simulated time in a simulated mode.
     pub elapsed_ms: f64,
-    /// When the act began, in simulated time; absent in the live world.
+    /// The start, in simulated time. Absent in live mode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
     /// Whether the act is an expectation of the plan.
@@ -131,14 +131,14 @@ impl RunReport {
             let saw = act.saw.strip_prefix(&format!("{}: ", act.title)).unwrap_or(&act.saw);
             return Some(format!("{}{line}: {}: {saw}", self.plan, act.title));
         }
-        let Failed { check, at_ms, node, what } = self.simulated.as_ref()?.failed.as_ref()?;
+        let FailureRecord { check, at_ms, node, what } = self.simulated.as_ref()?.failed.as_ref()?;
         let place = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
         Some(format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000))
     }
 }
 
 impl ActRecord {
-    /// The record of an act in the live world.
+    /// Records a step or expectation of a live run.
     pub fn of(outcome: &ActOutcome) -> ActRecord {
         let (Ok(saw) | Err(saw)) = &outcome.saw;
         let (on, title, saw) = (outcome.on.clone(), outcome.title.clone(), saw.clone());
@@ -146,16 +146,16 @@ impl ActRecord {
         ActRecord { line: outcome.line, on, title, pass, saw, elapsed_ms, at_ms: None, is_expectation: false }
     }
 
-    /// The record of an act in a simulated world.
-    pub fn simulated(act: &Act, done: &Done) -> ActRecord {
+    /// Records a step or expectation of a simulated run.
+    pub fn simulated(act: &Act, done: &ActResult) -> ActRecord {
         let (on, title) = match &act.what {
-            What::Step(step) => (&step.on, step.verb.title()),
-            What::Expect(expect) => (&expect.on, expect.title()),
+            PlanItem::Step(step) => (&step.on, step.verb.title()),
+            PlanItem::Expect(expect) => (&expect.on, expect.title()),
         };
         let (Ok(saw) | Err(saw)) = &done.saw;
         let (pass, saw, on, at_ms) = (done.saw.is_ok(), saw.clone(), on.label(), Some(done.began_ms));
         let elapsed_ms = (done.ended_ms - done.began_ms) as f64;
-        let is_expectation = matches!(act.what, What::Expect(_));
+        let is_expectation = matches!(act.what, PlanItem::Expect(_));
         ActRecord { line: act.line, on, title, pass, saw, elapsed_ms, at_ms, is_expectation }
     }
 

@@ -1,5 +1,5 @@
-//! What `symbolon-sim run` prints while people watch: the story, a line for each act, a progress bar while traffic
-//! runs, figures, and the verdict. This module prints only what it is given.
+//! Terminal output of `symbolon-sim run`: the plan's description, a line per step, a progress bar during traffic,
+//! statistics and the verdict.
 
 use std::io::{self, Write as _};
 use std::sync::{Mutex, PoisonError};
@@ -9,19 +9,19 @@ use console::{Term, style};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::{ActRecord, NodeRecord, RunReport, out};
+use crate::modes::live::Progress;
 use crate::numbers::thousands;
-use crate::worlds::live::Progress;
 
-/// The time between two lines of progress, where the output is no terminal and shows no bar.
-const PLAIN_EVERY: Duration = Duration::from_secs(5);
+/// The interval between progress lines when standard output is not a terminal.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Prints text for people on standard output, or nothing if standard output carries JSON.
+/// Prints readable text to standard output, or nothing if the output is JSON.
 pub struct Screen {
     silent: bool,
     /// The error from writing to standard output, once a write has failed.
-    unwritten: Mutex<Option<io::Error>>,
+    write_error: Mutex<Option<io::Error>>,
     bar: ProgressBar,
-    told: Mutex<Duration>,
+    last_progress: Mutex<Duration>,
 }
 
 impl Screen {
@@ -32,10 +32,10 @@ impl Screen {
         if terminal {
             bar.set_draw_target(ProgressDrawTarget::stdout());
         }
-        let look =
+        let bar_style =
             ProgressStyle::with_template("      {bar:30.green/dim} {msg}").expect("the template is well formed");
-        bar.set_style(look.progress_chars("━━─"));
-        Screen { silent, unwritten: Mutex::new(None), bar, told: Mutex::new(Duration::ZERO) }
+        bar.set_style(bar_style.progress_chars("━━─"));
+        Screen { silent, write_error: Mutex::new(None), bar, last_progress: Mutex::new(Duration::ZERO) }
     }
 
     /// Prints what is run, and the story of the plan.
@@ -115,10 +115,10 @@ impl Screen {
             _ if !record.pass => self.failure(record),
             None => self.line(&format!("\n  {pass}  {all} of {all} steps passed in {seconds:.1} s")),
             Some(simulated) => {
-                let agreed = simulated.converged_ms.map(|ms| format!("; converged {ms} ms after the heal"));
-                let agreed = agreed.unwrap_or_default();
+                let converged = simulated.converged_ms.map(|ms| format!("; converged {ms} ms after the heal"));
+                let converged = converged.unwrap_or_default();
                 self.line(&format!(
-                    "\n  {pass}  {all} of {all} steps and all invariants passed in {seconds:.2} s{agreed}"
+                    "\n  {pass}  {all} of {all} steps and all invariants passed in {seconds:.2} s{converged}"
                 ));
             }
         }
@@ -130,11 +130,11 @@ impl Screen {
         self.line("");
     }
 
-    /// Prints a line. An error is kept until somebody asks for it with [`Screen::check`].
+    /// Prints a line. A write error is stored until [`Screen::check`] returns it.
     pub fn line(&self, line: &str) {
-        let mut unwritten = self.unwritten.lock().unwrap_or_else(PoisonError::into_inner);
-        if !self.silent && unwritten.is_none() {
-            *unwritten = writeln!(out(), "{line}").err();
+        let mut write_error = self.write_error.lock().unwrap_or_else(PoisonError::into_inner);
+        if !self.silent && write_error.is_none() {
+            *write_error = writeln!(out(), "{line}").err();
         }
     }
 
@@ -144,21 +144,21 @@ impl Screen {
     /// # Errors
     /// Standard output could not be written, or its reader is gone.
     pub fn check(&self) -> io::Result<()> {
-        self.unwritten.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(Ok(()), Err)
+        self.write_error.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(Ok(()), Err)
     }
 }
 
 impl Progress for Screen {
-    fn tell(&self, passed: Duration, whole: Duration, requests: u64, failures: u64) {
-        let per_s = requests as f64 / passed.as_secs_f64().max(0.1);
-        let (now, end) = (passed.as_secs(), whole.as_secs());
+    fn tell(&self, elapsed: Duration, total: Duration, requests: u64, failures: u64) {
+        let per_s = requests as f64 / elapsed.as_secs_f64().max(0.1);
+        let (now, end) = (elapsed.as_secs(), total.as_secs());
         let message =
             format!("{now} of {end} s   {} requests   {per_s:.0}/s   {failures} failed", thousands(requests));
-        self.bar.set_length(u64::try_from(whole.as_millis()).unwrap_or(u64::MAX));
-        self.bar.set_position(u64::try_from(passed.as_millis()).unwrap_or(u64::MAX));
-        let mut told = self.told.lock().expect("nobody panics while holding it");
-        if self.bar.is_hidden() && passed >= *told + PLAIN_EVERY {
-            *told = passed;
+        self.bar.set_length(u64::try_from(total.as_millis()).unwrap_or(u64::MAX));
+        self.bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
+        let mut last_progress = self.last_progress.lock().expect("nobody panics while holding it");
+        if self.bar.is_hidden() && elapsed >= *last_progress + PROGRESS_INTERVAL {
+            *last_progress = elapsed;
             self.line(&format!("              …  {message}"));
         }
         self.bar.set_message(message);

@@ -1,28 +1,28 @@
-//! Errands about who may use which app: groups, rules, denials and withdrawn consents.
+//! Scripted operations on app access: groups, rules, denials and revoked consent.
 
-use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, SetDenial, SetMembership, Why};
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, ExplainAccess, SetDenial, SetMembership};
+use symbolon_core::oauth::RevokeConsent;
 
 use super::apps::GROUPS;
-use super::ledger::Rule;
+use super::ledger::ExpectedRule;
 use super::*;
-use crate::worlds::ADMINS;
+use crate::modes::ADMINS;
 
-impl Rule {
-    pub fn set_at(&self, app: App) -> EditClient {
+impl ExpectedRule {
+    pub fn edit_request(&self, app: App) -> EditClient {
         let profile = json!({ "for": self.groups, "second_factor": self.wants_second_factor.then_some("required") });
         EditClient { id: app.to_string(), profile }
     }
 }
 
-impl Caller {
-    /// Checks that `symbolon why` agrees with the ledger on whether each person may use each app.
-    pub fn compare_why(&self) -> Result<()> {
+impl ScriptRunner {
+    /// Checks that `symbolon why` agrees with the ledger on whether each user may use each app.
+    pub fn check_explanations(&self) -> Result<()> {
         let probe = self.probe();
-        for who in self.ledger.people.keys() {
+        for who in self.ledger.users.keys() {
             for app in self.ledger.secrets.keys() {
-                let verdict = probe.ask(Why { user: who.to_string(), client: app.to_string() })?;
-                let may = self.ledger.shuts(Gate::MayUse(*who, *app, 1)).is_none();
+                let verdict = probe.ask(ExplainAccess { user: who.to_string(), client: app.to_string() })?;
+                let may = self.ledger.unmet_reason(Precondition::MayUse(*who, *app, 1)).is_none();
                 ensure!(
                     verdict.barred.is_none() == may,
                     "the access explanation (`why`) is incorrect: {}",
@@ -38,7 +38,7 @@ impl Caller {
         let belongs = self.account().groups.insert(group);
         if !belongs {
             self.account().groups.remove(group);
-            self.ledger.end(Tie::Membership(self.who, group), "its creator has since lost their role");
+            self.ledger.end(Dependency::Membership(self.who, group), "its creator has since lost their role");
         }
         self.ask(SetMembership { user: self.name(), group: group.into(), belongs }).await
     }
@@ -50,14 +50,14 @@ impl Caller {
         );
         let group = self.one_of(&GROUPS);
         self.ask(DeleteGroup { name: group.into() }).await?;
-        self.ledger.people.values_mut().for_each(|account| account.groups.retain(|other| *other != group));
+        self.ledger.users.values_mut().for_each(|account| account.groups.retain(|other| *other != group));
         self.ask(EditGroup { name: group.into(), fields: json!({}) }).await.map(drop)
     }
 
     pub async fn restrict(&mut self) -> Result<()> {
         let groups = self.once_in(2).then(|| GROUPS.into_iter().filter(|_| !self.once_in(3)).collect());
-        let rule = Rule { groups, wants_second_factor: self.once_in(5) };
-        self.ask(rule.set_at(self.app)).await?;
+        let rule = ExpectedRule { groups, wants_second_factor: self.once_in(5) };
+        self.ask(rule.edit_request(self.app)).await?;
         // Editing one field of the client must leave the rest of its access rule unchanged.
         let profile = if self.once_in(2) { json!({ "for": rule.groups }) } else { json!({ "client_name": "new" }) };
         self.ask(EditClient { id: self.app.to_string(), profile }).await?;
@@ -75,15 +75,15 @@ impl Caller {
         if !denied {
             self.account().denied.remove(&app);
         }
-        self.ledger.end(Tie::Access(self.who, app), "the user has since been denied access to the app");
+        self.ledger.end(Dependency::Access(self.who, app), "the user has since been denied access to the app");
         self.ask(self.denial(denied)).await
     }
 
-    pub async fn take_back(&mut self) -> Result<()> {
+    pub async fn revoke_consent(&mut self) -> Result<()> {
         let app = self.app;
-        self.replica.pose(TakeBack { user: self.name(), client: app.to_string() }).await?;
+        self.replica.request(RevokeConsent { user: self.name(), client: app.to_string() }).await?;
         self.account().consents.retain(|(other, _)| *other != app);
-        self.ledger.end(Tie::Access(self.who, app), "the user revoked consent for the app");
+        self.ledger.end(Dependency::Access(self.who, app), "the user revoked consent for the app");
         Ok(())
     }
 }

@@ -1,14 +1,14 @@
-//! Errands in which two nodes change one account concurrently: its password, its email address or its factors. The
-//! safer value must win, whichever change has the later timestamp.
+//! Scripts in which two nodes concurrently change one account's password, email address or factors. The safer value
+//! must win, whichever change has the later timestamp.
 
 use symbolon_core::admin::{EditUser, ResetFactors};
-use symbolon_core::login::{ForgotPassword, ShowSecondFactor};
+use symbolon_core::login::{ForgotPassword, VerifySecondFactor};
 
 use super::accounts::new_password;
 use super::ledger::Account;
 use super::*;
 
-impl Caller {
+impl ScriptRunner {
     pub async fn account_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() || self.account().is_disabled {
             return Ok(());
@@ -24,7 +24,7 @@ impl Caller {
     /// Neither of two concurrent passwords may work. A third one resolves the conflict.
     async fn conflicting_passwords(&mut self) -> Result<()> {
         let (who, passwords) = (self.who, [self.probe().unique(), self.probe().unique()]);
-        self.replica.pose_at_peer(new_password(self.name(), &passwords[1]));
+        self.replica.spawn_at_peer(new_password(self.name(), &passwords[1]));
         self.ask(new_password(self.name(), &passwords[0])).await?;
         self.replica.await_agreement().await;
         let works = passwords.iter().any(|password| self.probe().log_in(who, password).is_some());
@@ -40,7 +40,7 @@ impl Caller {
         let mut edits = [edit(corrected), edit(json!({ "nickname": self.probe().unique() }))];
         edits.rotate_left(self.below(2) as usize);
         let [here, there] = edits;
-        self.replica.pose_at_peer(there);
+        self.replica.spawn_at_peer(there);
         self.ask(here).await?;
         self.replica.await_agreement().await;
         let probe = self.probe();
@@ -60,14 +60,16 @@ impl Caller {
         }
         let Some(ticket) = self.probe().ticket(&self.ledger, self.who) else { return Ok(()) };
         let Some((_, code)) = self.next_recovery_code()? else { return Ok(()) };
-        self.replica.pose_at_peer(ShowSecondFactor { ticket, proof: factors::typed(&code) });
+        self.replica.spawn_at_peer(VerifySecondFactor { ticket, proof: factors::code_proof(&code) });
         self.ask(ResetFactors { name: self.name() }).await?;
         self.replica.await_agreement().await;
         let account = self.account();
         (account.authenticator, account.passkey, account.recovery_codes) = (None, None, Vec::new());
-        for tie in [Tie::Sessions(self.who), Tie::Passkey(self.who), Tie::RecoveryCodes(self.who)] {
+        for tie in
+            [Dependency::Sessions(self.who), Dependency::Passkey(self.who), Dependency::RecoveryCodes(self.who)]
+        {
             self.ledger.end(tie, "the user's second factors were reset");
         }
-        self.look().await
+        self.verify_ledger().await
     }
 }

@@ -1,25 +1,25 @@
-//! Errands about the life cycle of API tokens. Each creates its own owners, so that no other errand changes them.
+//! Scripts for the lifecycle of API tokens. Each creates its own owners, so that no other script changes them.
 
 use std::time::Duration;
 
 use symbolon_core::admin::{
     AddUser, AuthenticateApiToken, CreateApiToken, DeleteUser, RevokeApiToken, SetDisabled, TransferApiToken,
 };
-use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::USER;
 
 use super::*;
-use crate::worlds::ADMINS;
+use crate::modes::ADMINS;
 
 /// An API token that the ledger has recorded.
-pub(super) struct HeldToken {
+pub(super) struct TrackedToken {
     pub id: String,
     pub token: String,
     number: usize,
 }
 
-impl HeldToken {
+impl TrackedToken {
     pub fn revocation(&self) -> RevokeApiToken {
         RevokeApiToken { id: self.id.clone() }
     }
@@ -39,7 +39,7 @@ impl Probe {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     fn token_request(&self, owner: &str, role: TokenRole, grants: &[TokenGrant]) -> CreateApiToken {
         CreateApiToken {
             name: format!("script-{}", self.probe().unique()),
@@ -57,9 +57,9 @@ impl Caller {
         !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
     }
 
-    /// Adds an administrator without a password, with a name that no other errand uses.
+    /// Adds an administrator without a password, under a name that no other script uses.
     pub async fn add_token_owner(&self, prefix: &str) -> Result<String> {
-        let name = format!("{prefix}{}", self.ledger.errands);
+        let name = format!("{prefix}{}", self.ledger.script_count);
         let groups = [ADMINS.to_owned()].into();
         self.ask(AddUser { name: name.clone(), profile: json!({}), groups, password: None }).await?;
         Ok(name)
@@ -71,30 +71,30 @@ impl Caller {
         owner: &str,
         role: TokenRole,
         grants: &[TokenGrant],
-    ) -> Result<HeldToken> {
+    ) -> Result<TrackedToken> {
         let request = self.token_request(owner, role, grants);
         let lifetime_s = request.lifetime.as_secs();
         let created = self.ask(request).await?;
         let (id, token) = (created.id, created.token.to_string());
         let altered = format!("{}{}", &token[..token.len() - 1], if token.ends_with('A') { 'Q' } else { 'A' });
         ensure!(!self.probe().accepts_api_token(&altered), "an API token is accepted with a wrong secret");
-        let held = token.clone();
+        let tracked = token.clone();
         let credential =
-            Credential::new(format!("{owner}'s API token"), move |probe, _| Ok(probe.accepts_api_token(&held)));
-        let number = self.hold(credential.ends_with([Tie::Everything]).until(self.now_s() + lifetime_s))?;
-        Ok(HeldToken { id, token, number })
+            Credential::new(format!("{owner}'s API token"), move |probe, _| Ok(probe.accepts_api_token(&tracked)));
+        let number = self.track(credential.ends_with([Dependency::Everything]).until(self.now_s() + lifetime_s))?;
+        Ok(TrackedToken { id, token, number })
     }
 
     /// A token with any role, which all nodes have received.
-    async fn replicated_token(&mut self, owner: &str) -> Result<HeldToken> {
-        let held = self.create_api_token(owner, self.one_of(&TokenRole::ALL), &[]).await?;
+    async fn replicated_token(&mut self, owner: &str) -> Result<TrackedToken> {
+        let tracked = self.create_api_token(owner, self.one_of(&TokenRole::ALL), &[]).await?;
         self.replica.await_agreement().await;
-        Ok(held)
+        Ok(tracked)
     }
 
     /// Records that a token has ended, and checks that this node refuses it.
-    pub fn expect_token_ended(&mut self, held: &HeldToken, why: &'static str) -> Result<()> {
-        self.ledger.end(Tie::Credential(held.number), why);
+    pub fn expect_token_ended(&mut self, tracked: &TrackedToken, why: &'static str) -> Result<()> {
+        self.ledger.end(Dependency::Credential(tracked.number), why);
         self.ledger.present_just_ended(&self.probe())
     }
 
@@ -103,19 +103,19 @@ impl Caller {
         if !self.has_api_tokens() {
             return Ok(());
         }
-        let heir = self.add_token_owner("heir").await?;
+        let new_owner = self.add_token_owner("heir").await?;
         if self.replica.has_peer() {
-            let held = self.replicated_token(USER).await?;
+            let tracked = self.replicated_token(USER).await?;
             self.replica.isolate();
-            self.replica.pose_at_peer(held.revocation());
-            self.ask(held.transfer(&heir)).await?;
+            self.replica.spawn_at_peer(tracked.revocation());
+            self.ask(tracked.transfer(&new_owner)).await?;
             self.replica.rejoin().await;
-            self.expect_token_ended(&held, "it was revoked while another node transferred it")?;
+            self.expect_token_ended(&tracked, "it was revoked while another node transferred it")?;
         }
-        let held = self.replicated_token(USER).await?;
-        self.ask(held.revocation()).await?;
-        ensure!(self.probe().ask(held.transfer(&heir)).is_err(), "a revoked API token can be transferred");
-        self.expect_token_ended(&held, "it was revoked")
+        let tracked = self.replicated_token(USER).await?;
+        self.ask(tracked.revocation()).await?;
+        ensure!(self.probe().ask(tracked.transfer(&new_owner)).is_err(), "a revoked API token can be transferred");
+        self.expect_token_ended(&tracked, "it was revoked")
     }
 
     /// Disabling or deleting a user ends their tokens permanently, except those that were transferred first.
@@ -123,37 +123,37 @@ impl Caller {
         if !self.has_api_tokens() {
             return Ok(());
         }
-        let (owner, heir) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);
+        let (owner, new_owner) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);
         let (lost, kept) = (self.replicated_token(&owner).await?, self.replicated_token(&owner).await?);
-        self.ask(kept.transfer(&heir)).await?;
+        self.ask(kept.transfer(&new_owner)).await?;
         self.ask(set_disabled(&owner, true)).await?;
         self.ask(set_disabled(&owner, false)).await?;
         self.expect_token_ended(&lost, "its owner has since been disabled")?;
         if self.replica.has_peer() {
-            self.disable_across_partition(&owner, &heir).await?;
+            self.disable_across_partition(&owner, &new_owner).await?;
         }
         let lost = self.replicated_token(&owner).await?;
         self.ask(DeleteUser { name: owner }).await?;
         self.add_token_owner("owner").await?;
         self.expect_token_ended(&lost, "its owner was deleted")?;
-        self.look().await
+        self.verify_ledger().await
     }
 
     /// A peer disables and enables the owner, while this node creates and transfers the owner's tokens.
-    async fn disable_across_partition(&mut self, owner: &str, heir: &str) -> Result<()> {
+    async fn disable_across_partition(&mut self, owner: &str, new_owner: &str) -> Result<()> {
         let known = self.replicated_token(owner).await?;
         self.replica.isolate();
-        self.replica.pose_at_peer(set_disabled(owner, true));
-        self.ask(known.transfer(heir)).await?;
+        self.replica.spawn_at_peer(set_disabled(owner, true));
+        self.ask(known.transfer(new_owner)).await?;
         let new = self.create_api_token(owner, TokenRole::Admin, &[]).await?;
         let new_and_transferred = self.create_api_token(owner, TokenRole::Admin, &[]).await?;
-        self.replica.pose_at_peer(set_disabled(owner, false));
-        self.ask(new_and_transferred.transfer(heir)).await?;
+        self.replica.spawn_at_peer(set_disabled(owner, false));
+        self.ask(new_and_transferred.transfer(new_owner)).await?;
         self.replica.rejoin().await;
         // A slow peer may have decided the second request before the first one was durable.
         self.ask(set_disabled(owner, false)).await?;
         [known, new, new_and_transferred]
             .iter()
-            .try_for_each(|held| self.expect_token_ended(held, "another node concurrently disabled its owner"))
+            .try_for_each(|tracked| self.expect_token_ended(tracked, "another node concurrently disabled its owner"))
     }
 }

@@ -1,48 +1,48 @@
-//! Errands about the life cycle of app passwords. The errands of LDAP and forward auth present them over their protocols.
+//! Scripts for the lifecycle of app passwords. The LDAP and forward auth scripts present them over those protocols.
 
 use std::time::Duration;
 
 use symbolon_core::admin::{
-    CreateGiven, DeleteClient, DeleteUser, EditClient, EndSessions, Given, ResetFactors, SetDenial, SetDisabled,
-    new_client,
+    ClientOptions, CreateClientWithOptions, DeleteClient, DeleteUser, EditClient, EndSessions, ResetFactors,
+    SetDenial, SetDisabled, new_client,
 };
-use symbolon_core::ask::{self, Outcome, Question};
-use symbolon_core::login::{CreateAppPassword, LogIn, Passed, RevokeAppPasswords, Session};
+use symbolon_core::login::{CreateAppPassword, FirstFactorResult, LogIn, RevokeAppPasswords, Session};
+use symbolon_core::request::{self, Outcome, Question};
 
 use super::accounts::{new_password, new_user};
 use super::*;
 
 /// An app password that the ledger has recorded.
 #[derive(Clone)]
-pub(super) struct HeldAppPassword {
+pub(super) struct TrackedAppPassword {
     pub id: String,
     pub user: String,
     pub client: String,
     pub password: String,
-    /// The number of the credential. [`Caller::is_good`] predicts whether a node must accept the password.
+    /// The number of the credential. [`ScriptRunner::is_valid`] predicts whether a node must accept the password.
     pub number: usize,
 }
 
 /// Presents a password to a node's published view, as the protocols do.
-struct Presentation {
+struct AppPasswordProbe {
     client: String,
     user: String,
     password: String,
 }
 
-impl Question for Presentation {
+impl Question for AppPasswordProbe {
     type Answer = bool;
 
     const NAME: &'static str = "check_app_password";
 
-    fn decide(&self, on: &ask::Context<'_>) -> Outcome<bool> {
+    fn decide(&self, on: &request::Context<'_>) -> Outcome<bool> {
         Outcome::answer(on.state.check_app_password(&self.client, &self.user, &self.password, on.now.wall).is_ok())
     }
 }
 
 /// The events that revoke an app password permanently.
 #[derive(Clone, Copy, Debug)]
-enum Ending {
+enum RevocationCause {
     Revocation,
     RevokeAll,
     SignOut,
@@ -54,19 +54,19 @@ enum Ending {
     AppDeletion,
 }
 
-const ENDINGS: [Ending; 9] = [
-    Ending::Revocation,
-    Ending::RevokeAll,
-    Ending::SignOut,
-    Ending::Disabling,
-    Ending::PasswordReset,
-    Ending::FactorReset,
-    Ending::Denial,
-    Ending::UserDeletion,
-    Ending::AppDeletion,
+const REVOCATION_CAUSES: [RevocationCause; 9] = [
+    RevocationCause::Revocation,
+    RevocationCause::RevokeAll,
+    RevocationCause::SignOut,
+    RevocationCause::Disabling,
+    RevocationCause::PasswordReset,
+    RevocationCause::FactorReset,
+    RevocationCause::Denial,
+    RevocationCause::UserDeletion,
+    RevocationCause::AppDeletion,
 ];
 
-/// A user and an app that exist for one errand.
+/// A user and an app that exist only for one script.
 struct Owner {
     user: String,
     password: String,
@@ -75,11 +75,11 @@ struct Owner {
 
 impl Probe {
     fn accepts_app_password(&self, client: &str, user: &str, password: &str) -> bool {
-        self.ask(Presentation { client: client.into(), user: user.into(), password: password.into() })
+        self.ask(AppPasswordProbe { client: client.into(), user: user.into(), password: password.into() })
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Whether the cluster offers app passwords. The modelled older release lacks them as it lacks API tokens.
     pub fn has_app_passwords(&self) -> bool {
         self.has_api_tokens()
@@ -87,10 +87,10 @@ impl Caller {
 
     /// Creates an app password in a fresh session, and records it in the ledger.
     ///
-    /// If the user is the errand's person, the ledger follows their sign-outs and the policies. The caller reports every
-    /// other ending, such as a denial or the app's deletion, to [`Caller::expect_app_password_ended`]. The password of
-    /// any other user must have ended before the errand does.
-    pub async fn create_app_password(&mut self, session: &Session, client: &str) -> Result<HeldAppPassword> {
+    /// For the script's own user, the ledger tracks sign-outs and policies. The caller reports any other revocation,
+    /// such as a denial or the app's deletion, to [`Caller::expect_app_password_ended`]. Any other user's password
+    /// must be revoked before the script ends.
+    pub async fn create_app_password(&mut self, session: &Session, client: &str) -> Result<TrackedAppPassword> {
         let (user, client) = (session.user.clone(), client.to_owned());
         let lifetime_s = (user == self.name() || self.once_in(2)).then(|| self.one_of(&[30, 365]) * DAY_S);
         let request = CreateAppPassword {
@@ -101,7 +101,7 @@ impl Caller {
         };
         let created = self.ask(request).await?;
         let held =
-            HeldAppPassword { id: created.id, user, client, password: created.password.to_string(), number: 0 };
+            TrackedAppPassword { id: created.id, user, client, password: created.password.to_string(), number: 0 };
         self.misuse_app_password(&held)?;
         let kept = held.clone();
         let mut credential = Credential::new(format!("{}'s app password", held.user), move |probe, _| {
@@ -109,21 +109,24 @@ impl Caller {
         });
         if held.user == self.name() {
             let factors = if session.is_mfa() { 2 } else { 1 };
-            credential = credential.of(self.who).needs(Gate::MeetsPolicy(self.who, factors));
+            credential = credential.for_user(self.who).needs(Precondition::MeetsPolicy(self.who, factors));
         }
         if let Some(lifetime_s) = lifetime_s {
             credential = credential.until(self.now_s() + lifetime_s);
         }
-        Ok(HeldAppPassword { number: self.hold(credential.ends_with([Tie::Everything]))?, ..held })
+        Ok(TrackedAppPassword { number: self.track(credential.ends_with([Dependency::Everything]))?, ..held })
     }
 
     /// Records that a password has ended, and checks that this node refuses it.
-    pub fn expect_app_password_ended(&mut self, held: &HeldAppPassword, why: &'static str) -> Result<()> {
-        self.ledger.end(Tie::Credential(held.number), why);
+    pub fn expect_app_password_ended(&mut self, held: &TrackedAppPassword, why: &'static str) -> Result<()> {
+        self.ledger.end(Dependency::Credential(held.number), why);
         self.ledger.present_just_ended(&self.probe())
     }
 
-    fn misuse_app_password(&self, HeldAppPassword { user, client, password, .. }: &HeldAppPassword) -> Result<()> {
+    fn misuse_app_password(
+        &self,
+        TrackedAppPassword { user, client, password, .. }: &TrackedAppPassword,
+    ) -> Result<()> {
         let probe = self.probe();
         let altered =
             format!("{}{}", &password[..password.len() - 1], if password.ends_with('a') { 'b' } else { 'a' });
@@ -136,20 +139,25 @@ impl Caller {
 
     async fn add_ldap_app(&self, id: &str) -> Result<()> {
         let client = new_client(&json!({ "client_name": id, "ldap": true }))?;
-        self.ask(CreateGiven(client, Given { id: Some(id.to_owned()), ..Given::default() })).await.map(drop)
+        self.ask(CreateClientWithOptions(
+            client,
+            ClientOptions { id: Some(id.to_owned()), ..ClientOptions::default() },
+        ))
+        .await
+        .map(drop)
     }
 
-    /// The person creates a password that opens one app only. It stays in the ledger for later errands.
+    /// The user creates a password that is valid for only one app. It stays in the ledger for later scripts.
     pub async fn add_app_password(&mut self) -> Result<()> {
         if !self.has_app_passwords() {
             return Ok(());
         }
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
-        let [own, other] = ["inbox", "calendar"].map(|prefix| format!("{prefix}{}", self.ledger.errands));
+        let [own, other] = ["inbox", "calendar"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         for id in [&own, &other] {
             self.add_ldap_app(id).await?;
         }
-        let HeldAppPassword { user, password, .. } = self.create_app_password(&browser.session, &own).await?;
+        let TrackedAppPassword { user, password, .. } = self.create_app_password(&browser.session, &own).await?;
         ensure!(!self.probe().accepts_app_password(&other, &user, &password), "an app password opens another app");
         let request = |client: &str| CreateAppPassword {
             session: browser.session.clone(),
@@ -165,7 +173,7 @@ impl Caller {
         ensure!(is_closed, "an app password bypasses the app's access rule");
         self.ask(EditClient { id: own, profile: json!({ "for": null }) }).await?;
         self.ask(DeleteClient { id: other }).await?;
-        self.look().await
+        self.verify_ledger().await
     }
 
     /// Each ending is final, even after it is undone, and even for a password that another node creates meanwhile.
@@ -173,11 +181,11 @@ impl Caller {
         if !self.has_app_passwords() {
             return Ok(());
         }
-        let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.errands));
+        let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         let mut owner = Owner { user, password: self.probe().unique(), client };
         self.ask(new_user(&owner.user, &owner.password, json!({}))).await?;
         self.add_ldap_app(&owner.client).await?;
-        for ending in ENDINGS {
+        for ending in REVOCATION_CAUSES {
             let session = self.session_of_owner(&owner).await?;
             let held = self.create_app_password(&session, &owner.client).await?;
             self.end_and_undo(ending, &mut owner, &held).await?;
@@ -187,7 +195,7 @@ impl Caller {
             let session = self.session_of_owner(&owner).await?;
             self.replica.await_agreement().await;
             self.replica.isolate();
-            self.replica.pose_at_peer(RevokeAppPasswords { user: owner.user.clone(), id: None });
+            self.replica.spawn_at_peer(RevokeAppPasswords { user: owner.user.clone(), id: None });
             let held = self.create_app_password(&session, &owner.client).await?;
             self.replica.rejoin().await;
             self.expect_app_password_ended(&held, "another node concurrently revoked all of them")?;
@@ -197,37 +205,42 @@ impl Caller {
 
     async fn session_of_owner(&self, owner: &Owner) -> Result<Session> {
         match self.ask(LogIn { username: owner.user.clone(), password: owner.password.clone().into() }).await? {
-            Passed::In(logged_in) => Ok(logged_in.session),
-            Passed::Half(_) => bail!("a second factor is required, but the user has none"),
+            FirstFactorResult::In(logged_in) => Ok(logged_in.session),
+            FirstFactorResult::Half(_) => bail!("a second factor is required, but the user has none"),
         }
     }
 
-    async fn end_and_undo(&self, ending: Ending, owner: &mut Owner, held: &HeldAppPassword) -> Result<()> {
+    async fn end_and_undo(
+        &self,
+        ending: RevocationCause,
+        owner: &mut Owner,
+        held: &TrackedAppPassword,
+    ) -> Result<()> {
         let (user, client) = (owner.user.clone(), owner.client.clone());
         match ending {
-            Ending::Revocation => self.ask(RevokeAppPasswords { user, id: Some(held.id.clone()) }).await,
-            Ending::RevokeAll => self.ask(RevokeAppPasswords { user, id: None }).await,
-            Ending::SignOut => self.ask(EndSessions { user }).await,
-            Ending::Disabling => {
+            RevocationCause::Revocation => self.ask(RevokeAppPasswords { user, id: Some(held.id.clone()) }).await,
+            RevocationCause::RevokeAll => self.ask(RevokeAppPasswords { user, id: None }).await,
+            RevocationCause::SignOut => self.ask(EndSessions { user }).await,
+            RevocationCause::Disabling => {
                 self.ask(SetDisabled { name: user.clone(), disabled: true }).await?;
                 self.ask(SetDisabled { name: user, disabled: false }).await
             }
-            Ending::PasswordReset => {
+            RevocationCause::PasswordReset => {
                 owner.password = self.probe().unique();
                 self.ask(new_password(user, &owner.password)).await
             }
-            Ending::FactorReset => self.ask(ResetFactors { name: user }).await,
-            Ending::Denial => {
+            RevocationCause::FactorReset => self.ask(ResetFactors { name: user }).await,
+            RevocationCause::Denial => {
                 let denial =
                     |denied| SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
                 self.ask(denial(true)).await?;
                 self.ask(denial(false)).await
             }
-            Ending::UserDeletion => {
+            RevocationCause::UserDeletion => {
                 self.ask(DeleteUser { name: user.clone() }).await?;
                 self.ask(new_user(&user, &owner.password, json!({}))).await.map(drop)
             }
-            Ending::AppDeletion => {
+            RevocationCause::AppDeletion => {
                 self.ask(DeleteClient { id: client.clone() }).await?;
                 self.add_ldap_app(&client).await
             }

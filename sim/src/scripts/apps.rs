@@ -1,10 +1,12 @@
-//! The OAuth clients that errands use, and what administrators do to them. The clients cover the different methods of
-//! client authentication.
+//! The OAuth clients that scripts use, and administrative changes to them. Together they cover the client
+//! authentication methods.
 
 use std::fmt;
 
-use symbolon_core::admin::{CreateGiven, DeleteClient, EditGroup, Given, PutPlain, RotateSecret, new_client};
-use symbolon_core::state::Kind;
+use symbolon_core::admin::{
+    ClientOptions, CreateClientWithOptions, DeleteClient, EditGroup, PutItem, RotateSecret, new_client,
+};
+use symbolon_core::state::CollectionInfo;
 
 use super::request::{KIOSK_HOST, Request};
 use super::*;
@@ -12,9 +14,9 @@ use super::*;
 pub(super) const ORDERS: &str = "https://orders.example";
 pub(super) const STOCK: &str = "https://stock.example";
 pub(super) const FILES: &str = "https://files.example";
-/// The redirect URI of [`App::Phone`] at which any program on the person's machine could listen.
+/// The redirect URI of [`App::Phone`] on which any local program could listen.
 pub(super) const LOOPBACK: &str = "http://127.0.0.1/back";
-/// The groups that errands use. One name is a prefix of the other, to catch lookups that match by prefix.
+/// The groups that scripts use. One name is a prefix of the other, to catch lookups that match by prefix.
 pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -91,14 +93,14 @@ impl App {
             "post_logout_redirect_uris": [self.address("bye")],
             "backchannel_logout_uri": self.address("logout"),
         });
-        for (field, value) in self.particulars().as_object().into_iter().flatten() {
+        for (field, value) in self.profile_overrides().as_object().into_iter().flatten() {
             profile[field] = value.clone();
         }
         profile
     }
 
-    fn particulars(self) -> Value {
-        let (method, keys) = ("token_endpoint_auth_method", keys::OWN.jwks());
+    fn profile_overrides(self) -> Value {
+        let (method, keys) = ("token_endpoint_auth_method", keys::HONEST_KEY.jwks());
         match self {
             App::Wiki => {
                 json!({ "pkce_optional": true, "id_token_claims": true, "token_groups": [GROUPS[0]], "jwks": keys })
@@ -129,12 +131,12 @@ impl fmt::Display for App {
 }
 
 /// The plain collection with this name.
-pub(crate) fn collection(name: &str) -> &'static Kind {
-    Kind::plain().find(|(kind, _)| kind.name == name).expect("errands name collections that exist").0
+pub(crate) fn collection(name: &str) -> &'static CollectionInfo {
+    CollectionInfo::plain().find(|(kind, _)| kind.name == name).expect("errands name collections that exist").0
 }
 
-impl Caller {
-    /// Sets up scopes, groups and services before the first errand, and the app of this errand if it is missing.
+impl ScriptRunner {
+    /// Creates scopes, groups and services before the first script, and this script's app if it is missing.
     pub async fn prepare_apps(&mut self) -> Result<()> {
         if self.ledger.secrets.is_empty() {
             for scope in ["read", "write", "payroll", "register_clients"] {
@@ -145,20 +147,19 @@ impl Caller {
             }
         }
         for app in [App::Auditor, App::Stranger, App::Orders, App::Stock, self.app] {
-            self.turn_to(app).await?;
+            self.select_app(app).await?;
         }
         Ok(())
     }
 
-    /// Makes this app the current one of the errand. A missing app is registered, perhaps under the id of a deleted
-    /// one.
-    pub async fn turn_to(&mut self, app: App) -> Result<()> {
+    /// Selects the script's current app. A missing app is registered, possibly reusing the ID of a deleted one.
+    pub async fn select_app(&mut self, app: App) -> Result<()> {
         self.app = app;
         if self.ledger.secrets.contains_key(&app) {
             return Ok(());
         }
-        let given = Given { id: Some(app.to_string()), ..Given::default() };
-        let created = self.ask(CreateGiven(new_client(&app.profile())?, given)).await?;
+        let given = ClientOptions { id: Some(app.to_string()), ..ClientOptions::default() };
+        let created = self.ask(CreateClientWithOptions(new_client(&app.profile())?, given)).await?;
         self.ledger.secrets.insert(app, created.secret.as_deref().cloned().unwrap_or_default());
         self.ledger.registered_s = self.now_s();
         if matches!(app, App::Orders | App::Stranger) {
@@ -169,40 +170,40 @@ impl Caller {
     }
 
     pub async fn put(&self, name: &str, id: &str, fields: Value) -> Result<()> {
-        self.ask(PutPlain { kind: collection(name), id: id.into(), fields }).await.map(drop)
+        self.ask(PutItem { kind: collection(name), id: id.into(), fields }).await.map(drop)
     }
 
     pub async fn rotate_secret(&mut self) -> Result<()> {
         let app = self.app;
-        let Some(former) = self.present_secret() else { return Ok(()) };
+        let Some(former) = self.current_secret() else { return Ok(()) };
         let secret = self
             .ask(RotateSecret { id: app.to_string() })
             .await?
             .secret
             .context("the rotation returned no new client secret")?;
         self.ledger.secrets.insert(app, secret.to_string());
-        self.ledger.end(Tie::FormerSecret(app), "it was rotated twice");
-        self.hold(former.ends_with([Tie::FormerSecret(app)]).until(self.now_s() + HOUR_S)).map(drop)
+        self.ledger.end(Dependency::FormerSecret(app), "it was rotated twice");
+        self.track(former.ends_with([Dependency::FormerSecret(app)]).until(self.now_s() + HOUR_S)).map(drop)
     }
 
     pub async fn delete_app(&mut self) -> Result<()> {
         let app = self.app;
-        self.present_secret().map(|secret| self.hold(secret)).transpose()?;
+        self.current_secret().map(|secret| self.track(secret)).transpose()?;
         self.ask(DeleteClient { id: app.to_string() }).await?;
         self.ledger.secrets.remove(&app);
-        self.ledger.end(Tie::App(app), "the app was deleted");
-        self.ledger.people.values_mut().for_each(|account| account.consents.retain(|(other, _)| *other != app));
+        self.ledger.end(Dependency::App(app), "the app was deleted");
+        self.ledger.users.values_mut().for_each(|account| account.consents.retain(|(other, _)| *other != app));
         self.ledger.sessions.iter_mut().for_each(|session| session.id_tokens.retain(|(other, _)| *other != app));
         Ok(())
     }
 
     /// The app's current client secret, as a credential for the ledger. `None` if the app has no secret.
-    fn present_secret(&self) -> Option<Credential> {
+    fn current_secret(&self) -> Option<Credential> {
         let app = self.app;
         let secret = self.ledger.secrets.get(&app).filter(|secret| !secret.is_empty())?.clone();
         let credential = Credential::new(format!("a previous client secret for {app}"), move |probe, ledger| {
             Ok(probe.grants(&Request::grant(probe, ledger, app, "client_credentials").with_secret(app, &secret)))
         });
-        Some(credential.ends_with([Tie::App(app)]))
+        Some(credential.ends_with([Dependency::App(app)]))
     }
 }

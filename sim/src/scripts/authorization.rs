@@ -1,23 +1,23 @@
-//! Errands at the authorization endpoint: an app sends a browser, the person may be asked, and a code comes back.
+//! Scripts for the authorization endpoint: requests, consent and the issuing of codes.
 
 use std::collections::BTreeMap;
 
-use symbolon_core::oauth::{Allow, Authorization, Authorize, PushRequest};
+use symbolon_core::oauth::{Authorization, Authorize, GrantConsent, PushRequest};
 
 use super::apps::{LOOPBACK, ORDERS};
 use super::codes::{IssuedCode, VERIFIER};
-use super::grants::{Terms, payment};
+use super::grants::{GrantTerms, payment};
 use super::keys::{Jwt, sha256};
 use super::request::Request;
-use super::sessions::SignedIn;
+use super::sessions::BrowserSession;
 use super::*;
 
 /// The authorization request of a client.
-pub(super) fn parameters(id: impl ToString, back: &str, scope: &str) -> Request {
+pub(super) fn parameters(id: impl ToString, redirect_uri: &str, scope: &str) -> Request {
     Request::default()
         .with("client_id", id)
         .with("response_type", "code")
-        .with("redirect_uri", back)
+        .with("redirect_uri", redirect_uri)
         .with("scope", scope)
         .with("state", "a b&c")
         .with("code_challenge", sha256(VERIFIER))
@@ -25,22 +25,22 @@ pub(super) fn parameters(id: impl ToString, back: &str, scope: &str) -> Request 
 }
 
 /// The value of a parameter in the authorization response, with which the browser returns to the app.
-pub(super) fn returned(answer: &Authorization, name: &str) -> Option<String> {
+pub(super) fn response_param(answer: &Authorization, name: &str) -> Option<String> {
     let Authorization::Back(address) = answer else { return None };
     serde_urlencoded::from_str::<BTreeMap<String, String>>(address.split_once('?')?.1).ok()?.remove(name)
 }
 
 impl Probe {
-    pub(super) fn visit(&self, query: &str, browser: &SignedIn) -> Authorization {
+    pub(super) fn visit(&self, query: &str, browser: &BrowserSession) -> Authorization {
         self.ask(Authorize::new(query, Some(browser.cookie.clone())))
     }
 
-    fn gives_code(&self, query: &str, browser: &SignedIn) -> bool {
-        returned(&self.visit(query, browser), "code").is_some()
+    fn issues_code(&self, query: &str, browser: &BrowserSession) -> bool {
+        response_param(&self.visit(query, browser), "code").is_some()
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// The query string with which the app sends a browser to the authorization endpoint. [`App::Bank`] pushes its
     /// request first (RFC 9126), and its query is empty if the node refuses the push.
     fn query(&self, request: &Request) -> String {
@@ -48,17 +48,18 @@ impl Caller {
             return request.query();
         }
         let probe = self.probe();
-        let push = Request { form: request.form.clone(), ..Request::by(&probe, &self.ledger, self.app, "/par") };
-        let Ok(pushed) = probe.ask(PushRequest(push.sent(&probe))) else { return String::new() };
+        let push =
+            Request { form: request.form.clone(), ..Request::from_app(&probe, &self.ledger, self.app, "/par") };
+        let Ok(pushed) = probe.ask(PushRequest(push.to_core(&probe))) else { return String::new() };
         Request::default().with("client_id", self.app).with("request_uri", pushed.request_uri).query()
     }
 
-    /// Gets a code. `None` if the person cannot sign in, or may not use the app.
+    /// Obtains a code. Returns `None` if the user cannot sign in or may not use the app.
     pub async fn authorize(&mut self) -> Result<Option<IssuedCode>> {
         let Some(browser) = self.browser().await? else { return Ok(None) };
         let (who, app) = (self.who, self.app);
         let (nonce, has_pkce) = (self.probe().unique(), app != App::Wiki || self.once_in(2));
-        let mut terms = self.draw_terms(&browser);
+        let mut terms = self.random_terms(&browser);
         terms.is_narrow = app != App::Stock && self.once_in(3);
         terms.is_payment = self.once_in(6);
         // The scope `payroll` exists, but no app is allowed to have it.
@@ -69,86 +70,90 @@ impl Caller {
         request.form.extend(terms.is_payment.then(|| ("authorization_details", payment(5).to_string())));
         if !self.may_use(app, browser.factors) {
             for request in [request.with("prompt", "none"), request] {
-                let gives = self.probe().gives_code(&self.query(&request), &browser);
+                let gives = self.probe().issues_code(&self.query(&request), &browser);
                 ensure!(!gives, "{app} received a code for {who}, who does not have access to the app");
             }
             return Ok(None);
         }
-        let answer = self.pass_pages(&request, &terms).await?;
-        let value = returned(&answer, "code").with_context(|| format!("{app} did not receive a code for {who}"))?;
+        let answer = self.complete_authorization(&request, &terms).await?;
+        let value =
+            response_param(&answer, "code").with_context(|| format!("{app} did not receive a code for {who}"))?;
         ensure!(
-            returned(&answer, "state").as_ref() == request.form.get("state"),
+            response_param(&answer, "state").as_ref() == request.form.get("state"),
             "the authorization response does not return the request's state"
         );
         ensure!(
-            returned(&answer, "iss").as_deref() == Some(ISSUER),
+            response_param(&answer, "iss").as_deref() == Some(ISSUER),
             "the authorization response does not identify the issuer"
         );
         let request = request.without("authorization_details");
-        self.try_wrong_addresses(&request, &browser)?;
+        self.try_invalid_redirects(&request, &browser)?;
         self.try_wrong_requests(&request, &browser)?;
         let issuer = self.replica.view().context("the node stopped during the operation")?.identity.clone();
-        self.hold_code(IssuedCode { number: 0, value, nonce, has_pkce, issuer, terms }).map(Some)
+        self.track_code(IssuedCode { number: 0, value, nonce, has_pkce, issuer, terms }).map(Some)
     }
 
-    /// Takes the browser through the authorization endpoint. The person consents if they are asked.
-    async fn pass_pages(&mut self, request: &Request, terms: &Terms) -> Result<Authorization> {
+    /// Completes an authorization request, granting consent if prompted.
+    async fn complete_authorization(&mut self, request: &Request, terms: &GrantTerms) -> Result<Authorization> {
         let (who, app, browser) = (self.who, self.app, terms.browser.clone());
         let (query, probe) = (self.query(request), self.probe());
         let is_allowed = terms.scopes.iter().all(|scope| self.account().consents.contains(&(app, *scope)));
         let must_ask = terms.is_payment || app == App::Shop && !is_allowed;
         for query in [&query, &self.query(&request.with("prompt", "none"))] {
             ensure!(
-                !must_ask || !probe.gives_code(query, &browser),
+                !must_ask || !probe.issues_code(query, &browser),
                 "{app} was granted more access than {who} consented to"
             );
         }
-        let pushed = (app == App::Bank).then(|| self.hold_pushed(query.clone())).transpose()?;
+        let pushed = (app == App::Bank).then(|| self.track_pushed_request(query.clone())).transpose()?;
         let mut answer = self.open_authorization(&query, Some(&browser)).await?;
         if let Authorization::Consent(page) = answer {
             ensure!(must_ask || app == App::Shop, "{who} is asked to consent to {app}, which requires no consent");
             ensure!(
-                !probe.gives_code(&page.request, &browser),
+                !probe.issues_code(&page.request, &browser),
                 "a code is issued although the user only viewed the consent page"
             );
-            let allow = |request: &str, by: &SignedIn| Allow { request: request.into(), cookie: by.cookie.clone() };
+            let allow = |request: &str, by: &BrowserSession| GrantConsent {
+                request: request.into(),
+                cookie: by.cookie.clone(),
+            };
             ensure!(
                 probe.ask(allow(&query, &browser)).is_none(),
                 "consent is accepted although the consent page was never shown"
             );
             let next =
-                self.replica.pose(allow(&page.request, &browser)).await?.context("valid consent is rejected")?;
+                self.replica.request(allow(&page.request, &browser)).await?.context("valid consent is rejected")?;
             if let Some(other) = self.open_session(who.other()) {
                 ensure!(
                     probe.ask(allow(&page.request, &other)).is_none(),
                     "a consent form was accepted for a different user"
                 );
-                let is_borrowed = probe.gives_code(&next, &other) && !probe.gives_code(&query, &other);
+                let is_borrowed = probe.issues_code(&next, &other) && !probe.issues_code(&query, &other);
                 ensure!(!is_borrowed, "{who}'s consent was applied to a different user");
             }
             let wider = next.replace("payroll", "phone");
             ensure!(
-                wider == next || !probe.gives_code(&wider, &browser),
+                wider == next || !probe.issues_code(&wider, &browser),
                 "consent was applied to a different request"
             );
             self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
             answer = self.open_authorization(&next, Some(&browser)).await?;
         }
-        pushed.into_iter().for_each(|number| self.ledger.end(Tie::Credential(number), "it was already used"));
+        pushed.into_iter().for_each(|number| self.ledger.end(Dependency::Credential(number), "it was already used"));
         Ok(answer)
     }
 
-    fn hold_pushed(&mut self, query: String) -> Result<usize> {
+    fn track_pushed_request(&mut self, query: String) -> Result<usize> {
         let is_read = |probe: &Probe, query: &str| {
             !matches!(probe.ask(Authorize::new(query, None)), Authorization::Broken { .. })
         };
         let foreign = query.replace("client_id=bank", "client_id=stranger");
         ensure!(!is_read(&self.probe(), &foreign), "a pushed request was accepted for a different app");
         ensure!(!is_read(&self.probe().later(90), &query), "a pushed request was still accepted after 90 seconds");
-        self.hold(Credential::new("a pushed request".into(), move |probe, _| Ok(is_read(probe, &query))))
+        self.track(Credential::new("a pushed request".into(), move |probe, _| Ok(is_read(probe, &query))))
     }
 
-    fn try_wrong_addresses(&self, request: &Request, browser: &SignedIn) -> Result<()> {
+    fn try_invalid_redirects(&self, request: &Request, browser: &BrowserSession) -> Result<()> {
         let (probe, right) = (self.probe(), self.app.address("back"));
         let wrong = [
             format!("{right}/more"),
@@ -176,16 +181,16 @@ impl Caller {
         Ok(())
     }
 
-    fn try_wrong_requests(&self, request: &Request, browser: &SignedIn) -> Result<()> {
+    fn try_wrong_requests(&self, request: &Request, browser: &BrowserSession) -> Result<()> {
         let (app, probe) = (self.app, self.probe().later(ledger::MARGIN_S));
-        // A node whose clock is behind may date a consent before the registration of the app. The person is then asked
-        // for consent once more.
+        // A node whose clock is behind may date a consent before the app's registration, and then prompts for consent
+        // again.
         let may_ask = app == App::Shop && self.now_s() < self.ledger.registered_s + ledger::MARGIN_S;
         ensure!(
-            may_ask || probe.gives_code(&self.query(request), browser),
+            may_ask || probe.issues_code(&self.query(request), browser),
             "{app} did not receive a second code for the same request"
         );
-        let mut flawed = vec![
+        let mut invalid = vec![
             ("through the implicit flow", request.with("response_type", "token")),
             ("with plain PKCE", request.with("code_challenge_method", "plain")),
             ("for an unregistered resource", request.with("resource", "https://evil.example")),
@@ -198,17 +203,17 @@ impl Caller {
             ),
         ];
         if app != App::Wiki {
-            flawed.push(("without PKCE", request.without("code_challenge").without("code_challenge_method")));
+            invalid.push(("without PKCE", request.without("code_challenge").without("code_challenge_method")));
         }
         if app == App::Shop {
             let claims = json!({ self.one_of(&["userinfo", "id_token"]): { "phone_number": null } });
-            flawed.push(("for a claim that the user did not consent to", request.with("claims", claims)));
+            invalid.push(("for a claim that the user did not consent to", request.with("claims", claims)));
         }
-        for (flaw, request) in flawed {
-            ensure!(!probe.gives_code(&self.query(&request), browser), "{app} received a code {flaw}");
+        for (defect, request) in invalid {
+            ensure!(!probe.issues_code(&self.query(&request), browser), "{app} received a code {defect}");
         }
         ensure!(
-            app != App::Bank || !probe.gives_code(&request.query(), browser),
+            app != App::Bank || !probe.issues_code(&request.query(), browser),
             "{app} received a code without a pushed authorization request"
         );
         Ok(())
@@ -217,7 +222,7 @@ impl Caller {
     /// Sends a signed request object (RFC 9101) together with a query parameter that was tampered with. Only the signed
     /// parameters may count, and a flawed request object must get no code.
     pub async fn sign_request(&mut self) -> Result<()> {
-        self.turn_to(App::Wiki).await?;
+        self.select_app(App::Wiki).await?;
         let Some(browser) = self.browser().await?.filter(|browser| self.may_use(App::Wiki, browser.factors)) else {
             return Ok(());
         };
@@ -226,13 +231,13 @@ impl Caller {
             plain.form.iter().fold(Jwt::new(&probe, "wiki", ""), |jwt, (name, value)| jwt.with(name, &**value));
         let query = |object: &Jwt| plain.with("state", "changed").with("request", object.signed()).query();
         let answer = probe.visit(&query(&object), &browser);
-        ensure!(returned(&answer, "code").is_some(), "no code was issued for a signed request");
+        ensure!(response_param(&answer, "code").is_some(), "no code was issued for a signed request");
         ensure!(
-            returned(&answer, "state").as_ref() == plain.form.get("state"),
+            response_param(&answer, "state").as_ref() == plain.form.get("state"),
             "an unsigned parameter overrode the request object"
         );
-        for (flaw, object) in object.flawed(&probe) {
-            ensure!(!probe.gives_code(&query(&object), &browser), "a code is issued for a request object {flaw}");
+        for (defect, object) in object.invalid_variants(&probe) {
+            ensure!(!probe.issues_code(&query(&object), &browser), "a code is issued for a request object {defect}");
         }
         Ok(())
     }

@@ -1,32 +1,33 @@
-//! An errand asks a node in one of two ways: with a real request, or with a probe that changes nothing.
+//! The two ways in which a script queries a node: real requests, and probes without side effects.
 
 use std::cell::Cell;
 use std::error::Error;
 use std::sync::Arc;
 
-use symbolon_core::ask::{self, AnyAnswer, AnyQuestion, Known, Outcome, Question, Work, Worked, typed};
 use symbolon_core::crypto::Crypto;
+use symbolon_core::request::{
+    self, AnyAnswer, AnyQuestion, Outcome, Question, Work, WorkResult, WorkResults, downcast_answer,
+};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::ledger::Account;
 use super::*;
+use crate::modes::core_mode::crypto::{SeededRandom, crypto};
+use crate::modes::simulated;
 use crate::plan::KeyedRng;
-use crate::worlds::core_mode::crypto::{Source, crypto};
-use crate::worlds::simulated;
 
-/// One errand that is under way.
-pub(super) struct Caller {
+/// The state of a running script.
+pub(super) struct ScriptRunner {
     pub replica: Transport,
     pub ledger: Ledger,
-    pub who: Who,
+    pub who: ScriptUser,
     pub app: App,
-    chance: Cell<KeyedRng>,
+    rng: Cell<KeyedRng>,
     crypto: Crypto,
 }
 
-/// A snapshot of a node's state and clock, which tells what the node would answer. Any changes that a request would
-/// make are discarded.
+/// A snapshot of a node's state and clock, used to compute the node's responses. Any resulting changes are discarded.
 #[derive(Clone)]
 pub(crate) struct Probe {
     pub view: Arc<View>,
@@ -34,17 +35,17 @@ pub(crate) struct Probe {
     pub crypto: Crypto,
 }
 
-impl Caller {
-    pub fn new(replica: Transport, errand: &Errand, mut ledger: Ledger) -> Caller {
-        ledger.errands += 1;
-        let crypto = crypto(Arc::new(Source::new(ledger.errands as u64)));
-        let chance = Cell::new(KeyedRng::of(errand.variant, 0));
-        Caller { replica, ledger, who: errand.person, app: errand.app, chance, crypto }
+impl ScriptRunner {
+    pub fn new(replica: Transport, script: &Errand, mut ledger: Ledger) -> ScriptRunner {
+        ledger.script_count += 1;
+        let crypto = crypto(Arc::new(SeededRandom::new(ledger.script_count as u64)));
+        let rng = Cell::new(KeyedRng::of(script.variant, 0));
+        ScriptRunner { replica, ledger, who: script.person, app: script.app, rng, crypto }
     }
 
-    pub async fn look(&mut self) -> Result<()> {
+    pub async fn verify_ledger(&mut self) -> Result<()> {
         self.ledger.present_all(&self.probe())?;
-        self.compare_why()?;
+        self.check_explanations()?;
         self.present_over_http().await
     }
 
@@ -54,7 +55,7 @@ impl Caller {
         Q: Question<Answer = Result<T, E>>,
         E: Error + Send + Sync + 'static,
     {
-        let answer = self.replica.pose(question).await.and_then(|answer| Ok(answer?));
+        let answer = self.replica.request(question).await.and_then(|answer| Ok(answer?));
         answer.with_context(|| format!("a valid request is rejected ({})", Q::NAME))
     }
 
@@ -67,20 +68,20 @@ impl Caller {
         self.replica.now().wall.seconds()
     }
 
-    pub fn hold(&mut self, credential: Credential) -> Result<usize> {
-        self.ledger.hold(&self.probe(), credential)
+    pub fn track(&mut self, credential: Credential) -> Result<usize> {
+        self.ledger.track(&self.probe(), credential)
     }
 
-    pub fn is_good(&self, number: usize) -> bool {
-        self.ledger.is_good(number, &self.probe())
+    pub fn is_valid(&self, number: usize) -> bool {
+        self.ledger.is_valid(number, &self.probe())
     }
 
     pub fn may_use(&self, app: App, factors: u8) -> bool {
-        self.ledger.shuts(Gate::MayUse(self.who, app, factors)).is_none()
+        self.ledger.unmet_reason(Precondition::MayUse(self.who, app, factors)).is_none()
     }
 
     pub fn account(&mut self) -> &mut Account {
-        self.ledger.people.get_mut(&self.who).expect("the person is added before their errand")
+        self.ledger.users.get_mut(&self.who).expect("the person is added before their errand")
     }
 
     pub fn name(&self) -> String {
@@ -96,8 +97,8 @@ impl Caller {
     }
 
     pub fn below(&self, end: u64) -> u64 {
-        self.chance.set(self.chance.get().at(1));
-        self.chance.get().below(end)
+        self.rng.set(self.rng.get().at(1));
+        self.rng.get().below(end)
     }
 }
 
@@ -122,8 +123,13 @@ impl Probe {
     }
 
     /// Calls a function of the core that takes a context.
-    pub fn read<T>(&self, read: impl FnOnce(&ask::Context<'_>) -> T) -> T {
-        read(&ask::Context { state: &self.view, known: &Known::default(), now: self.now, crypto: &self.crypto })
+    pub fn read<T>(&self, read: impl FnOnce(&request::Context<'_>) -> T) -> T {
+        read(&request::Context {
+            state: &self.view,
+            known: &WorkResults::default(),
+            now: self.now,
+            crypto: &self.crypto,
+        })
     }
 
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
@@ -132,23 +138,23 @@ impl Probe {
 
     /// The answer to a question that is about to be sent as a real request.
     pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
-        typed::<Q>(self.decide(question, &mut simulated::work))
+        downcast_answer::<Q>(self.decide(question, &mut simulated::work))
     }
 
     /// Asks a question. `outside` does the work that the node delegates meanwhile, such as calls to other servers.
-    pub fn ask_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> Worked) -> Q::Answer {
-        typed::<Q>(self.decide(&question, outside))
+    pub fn ask_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> WorkResult) -> Q::Answer {
+        downcast_answer::<Q>(self.decide(&question, outside))
     }
 
-    fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> Worked) -> AnyAnswer {
-        let mut known = Known::default();
+    fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> WorkResult) -> AnyAnswer {
+        let mut known = WorkResults::default();
         loop {
-            let on = ask::Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto };
+            let on = request::Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto };
             match question.decide_any(&on) {
                 Outcome::Done { answer, .. } => return answer,
-                Outcome::Missing(wanted, answer) if known.is_nowhere(&wanted) => return answer,
-                Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
-                Outcome::Work(Work::Settle(_)) => known.learn(Worked::Settled(true)),
+                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,
+                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
+                Outcome::Work(Work::Settle(_)) => known.learn(WorkResult::Settled(true)),
                 Outcome::Work(work) => known.learn(outside(work)),
             }
         }

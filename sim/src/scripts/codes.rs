@@ -1,15 +1,15 @@
-//! Errands in which apps redeem authorization codes.
+//! Scripts in which apps redeem authorization codes.
 
 use symbolon_core::oauth::IssueToken;
 use symbolon_core::state::Identity;
 
-use super::grants::{Grant, Terms};
-use super::keys::{altered, claims_of, sha256};
+use super::grants::{Grant, GrantTerms};
+use super::keys::{claims_of, sha256, tamper};
 use super::request::Request;
 use super::*;
 
 pub(super) const VERIFIER: &str = "the-verifier-that-only-the-honest-app-of-an-errand-knows";
-const CODE_S: u64 = 50;
+const CODE_TTL_S: u64 = 50;
 
 #[derive(Clone)]
 pub(super) struct IssuedCode {
@@ -20,7 +20,7 @@ pub(super) struct IssuedCode {
     pub has_pkce: bool,
     /// The process that issued the code.
     pub issuer: Identity,
-    pub terms: Terms,
+    pub terms: GrantTerms,
 }
 
 impl IssuedCode {
@@ -31,28 +31,28 @@ impl IssuedCode {
     }
 }
 
-impl Caller {
-    pub fn hold_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
-        let (who, app, held) = (self.who, self.app, code.clone());
+impl ScriptRunner {
+    pub fn track_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
+        let (who, app, tracked) = (self.who, self.app, code.clone());
         let credential = Credential::new(format!("{who}'s code for {app}"), move |probe, ledger| {
-            Ok(probe.grants(&held.redemption(probe, ledger, app)))
+            Ok(probe.grants(&tracked.redemption(probe, ledger, app)))
         });
-        code.number = self.hold(code.terms.bind(credential, self.now_s() + CODE_S))?;
+        code.number = self.track(code.terms.bind(credential, self.now_s() + CODE_TTL_S))?;
         self.ledger.codes.push(code.clone());
         Ok(code)
     }
 
-    /// Redeems a code that is still good, or a new one. `None` if the app gets no code.
+    /// Redeems a code that is still valid, or a new one. Returns `None` if the app gets no code.
     pub async fn redeem(&mut self) -> Result<Option<Grant>> {
         let (who, app) = (self.who, self.app);
-        let is_usable = |code: &&IssuedCode| self.is_good(code.number) && !self.may_be_forgotten(code);
-        let waiting = self.ledger.codes.iter().filter(|code| code.terms.are_of(who, app)).find(is_usable);
+        let is_usable = |code: &&IssuedCode| self.is_valid(code.number) && !self.may_be_forgotten(code);
+        let waiting = self.ledger.codes.iter().filter(|code| code.terms.belong_to(who, app)).find(is_usable);
         let code = if waiting.is_some() { waiting.cloned() } else { self.authorize().await? };
         let Some(code) = code else { return Ok(None) };
         let request = code.redemption(&self.probe(), &self.ledger, app);
         self.try_wrong_redemptions(&code, &request).await?;
         let reply = self.tokens(&request).await?;
-        self.ledger.end(Tie::Credential(code.number), "it was already redeemed");
+        self.ledger.end(Dependency::Credential(code.number), "it was already redeemed");
         let id_token = reply.id_token.clone().context("the response contains no ID token")?;
         let claims = claims_of(&id_token);
         ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce from the authorization request");
@@ -63,7 +63,7 @@ impl Caller {
             ensure!(!browser.id_tokens.iter().any(is_shared), "two apps received the same sid for a session");
             browser.id_tokens.push((app, id_token.clone()));
         }
-        self.hold_grant(code.number, code.terms, reply).map(Some)
+        self.track_grant(code.number, code.terms, reply).map(Some)
     }
 
     /// Whether the code has no PKCE and its issuing node has restarted since, which may invalidate it.
@@ -72,29 +72,29 @@ impl Caller {
         !code.has_pkce && running != Some(code.issuer.incarnation)
     }
 
-    async fn try_wrong_redemptions(&self, code: &IssuedCode, right: &Request) -> Result<()> {
+    async fn try_wrong_redemptions(&self, code: &IssuedCode, valid: &Request) -> Result<()> {
         let (app, probe) = (self.app, self.probe());
-        let mut flawed = vec![
+        let mut invalid = vec![
             ("presented by another app", code.redemption(&probe, &self.ledger, App::Stranger)),
-            ("that was altered", right.with("code", altered(&code.value))),
-            ("with a different redirect URI", right.with("redirect_uri", app.address("back/more"))),
-            ("without its redirect URI", right.without("redirect_uri")),
-            ("with an incorrect verifier", right.with("code_verifier", altered(VERIFIER))),
-            ("with its challenge used as the verifier", right.with("code_verifier", sha256(VERIFIER))),
+            ("that was altered", valid.with("code", tamper(&code.value))),
+            ("with a different redirect URI", valid.with("redirect_uri", app.address("back/more"))),
+            ("without its redirect URI", valid.without("redirect_uri")),
+            ("with an incorrect verifier", valid.with("code_verifier", tamper(VERIFIER))),
+            ("with its challenge used as the verifier", valid.with("code_verifier", sha256(VERIFIER))),
             (
                 "presented as a refresh token",
-                right.with("grant_type", "refresh_token").with("refresh_token", &code.value),
+                valid.with("grant_type", "refresh_token").with("refresh_token", &code.value),
             ),
         ];
-        flawed.extend(code.has_pkce.then(|| ("without its verifier", right.without("code_verifier"))));
-        flawed.extend((app == App::Bank).then(|| ("with a different DPoP key", right.by_key_of_thief(&probe))));
+        invalid.extend(code.has_pkce.then(|| ("without its verifier", valid.without("code_verifier"))));
+        invalid.extend((app == App::Bank).then(|| ("with a different DPoP key", valid.with_attacker_key(&probe))));
         // One flawed attempt is a real request instead of a probe, to check that it does not use up the code.
-        let attempt = flawed[self.below(flawed.len() as u64) as usize].1.clone();
-        probe.grants_none("a code", flawed.into_iter().chain(code.terms.exceeded(right)))?;
-        probe.grants_none("a code", right.unproven(&probe, app))?;
+        let attempt = invalid[self.below(invalid.len() as u64) as usize].1.clone();
+        probe.expect_rejected("a code", invalid.into_iter().chain(code.terms.excessive_requests(valid)))?;
+        probe.expect_rejected("a code", valid.invalid_auth_variants(&probe, app))?;
         if app.uses_dpop() {
             let [first, second, third] = [(); 3].map(|()| probe.unique());
-            let grants = |assertion, proof| probe.ask(IssueToken(right.sent_as(assertion, proof))).is_ok();
+            let grants = |assertion, proof| probe.ask(IssueToken(valid.to_core_with_ids(assertion, proof))).is_ok();
             ensure!(
                 grants(&first, &first) && !grants(&second, &first),
                 "a DPoP proof was rejected on first use or accepted when replayed"
@@ -109,7 +109,7 @@ impl Caller {
         let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
         let request = code.redemption(&self.probe(), &self.ledger, self.app);
         ensure!(self.tokens(&request).await.is_err(), "a code can be redeemed twice");
-        self.ledger.end(Tie::Grant(grant.code), "its code was redeemed twice");
+        self.ledger.end(Dependency::Grant(grant.code), "its code was redeemed twice");
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Errands of programs without a browser: the device grant (RFC 8628), and tokens for a password.
+//! Scripts for clients without a browser: the device grant (RFC 8628) and password login.
 
 use symbolon_core::oauth::{AnswerDevice, AuthorizeDevice, FindDevice, IssueForLogin, RenewLogin};
 
@@ -10,14 +10,14 @@ pub(super) const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 pub(super) const ADDRESS: &str = "198.51.100.24";
 const DEVICE_CODE_S: u64 = 10 * MINUTE_S;
 
-impl Caller {
+impl ScriptRunner {
     pub async fn device(&mut self) -> Result<()> {
         let Some(browser) = self.browser().await? else { return Ok(()) };
-        let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.draw_terms(&browser));
-        let request = Request::by(&probe, &self.ledger, app, "/device_authorization");
+        let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.random_terms(&browser));
+        let request = Request::from_app(&probe, &self.ledger, app, "/device_authorization");
         let request = request.with("scope", format!("{} payroll", terms.scopes.join(" ")));
         if app == App::Bank {
-            let begin = AuthorizeDevice { presentation: request.sent(&probe), address: ADDRESS.into() };
+            let begin = AuthorizeDevice { presentation: request.to_core(&probe), address: ADDRESS.into() };
             ensure!(probe.ask(begin).is_err(), "{app} can start a device grant, which its profile does not allow");
             return Ok(());
         }
@@ -43,7 +43,7 @@ impl Caller {
             "an approval applies to an app other than the one shown on the page"
         );
         let allows = !self.once_in(4);
-        let is_answered = self.replica.pose(answer(app, allows)).await?.is_ok();
+        let is_answered = self.replica.request(answer(app, allows)).await?.is_ok();
         ensure!(
             !is_answered || self.probe().ask(answer(app, true)).is_err(),
             "a device request can be approved or denied twice"
@@ -63,16 +63,16 @@ impl Caller {
         let credential = Credential::new(format!("{who}'s device code for {app}"), move |probe, ledger| {
             Ok(probe.grants(&poll(probe, ledger, app)))
         });
-        let number = self.hold(terms.bind(credential, probe.now_s() + DEVICE_CODE_S))?;
+        let number = self.track(terms.bind(credential, probe.now_s() + DEVICE_CODE_S))?;
         let reply = self.tokens(&own).await?;
-        self.hold_grant(number, terms, reply)?;
+        self.track_grant(number, terms, reply)?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
     /// Gets tokens for a password, and refreshes them twice. Sometimes the first refresh token is then replayed, which
     /// must fail and must end the latest refresh token too.
     pub async fn password_login(&mut self) -> Result<()> {
-        self.turn_to(App::Wiki).await?;
+        self.select_app(App::Wiki).await?;
         let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 1) else { return Ok(()) };
         let (who, app) = (self.who, self.app);
         let issue = IssueForLogin { session: browser.session, wish: Default::default() };
@@ -100,11 +100,11 @@ impl Caller {
             Credential::new(format!("a refresh token from {who}'s password sign-in"), move |probe, _| {
                 Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
             });
-        let credential = credential.at(who, app, 1).ends_with(session.map(Tie::Credential));
-        let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
+        let credential = credential.for_app(who, app, 1).ends_with(session.map(Dependency::Credential));
+        let number = self.track(credential.until(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
             ensure!(self.renew_login(first).await.is_err(), "an old refresh token is accepted");
-            self.ledger.end(Tie::Credential(number), "an old refresh token was reused");
+            self.ledger.end(Dependency::Credential(number), "an old refresh token was reused");
         }
         Ok(())
     }

@@ -1,13 +1,13 @@
-//! The tokens that an app holds for a person: checks of their claims, and the errands that refresh and revoke them.
+//! Checks the claims of tokens issued for a user, and scripts their refresh and revocation.
 
 use std::collections::BTreeSet;
 
 use symbolon_core::oauth::TokenReply;
 
 use super::apps::{FILES, GROUPS, ORDERS};
-use super::keys::{altered, certificate, claims_of};
+use super::keys::{certificate, claims_of, tamper};
 use super::request::{KIOSK_HOST, Request};
-use super::sessions::SignedIn;
+use super::sessions::BrowserSession;
 use super::*;
 
 const OFFLINE: &str = "offline_access";
@@ -18,11 +18,11 @@ const IDLE_S: u64 = 15 * DAY_S;
 /// lost.
 const RETRY_S: u64 = 5 * MINUTE_S;
 
-/// The terms of an authorization: the app, the session, and the access that the person granted.
+/// The app, session and access that a user authorized.
 #[derive(Clone)]
-pub(super) struct Terms {
+pub(super) struct GrantTerms {
     pub app: App,
-    pub browser: SignedIn,
+    pub browser: BrowserSession,
     pub scopes: Vec<&'static str>,
     pub given_s: u64,
     /// True if the app asked for only one of its two resources (RFC 8707).
@@ -35,7 +35,7 @@ pub(super) struct Terms {
 #[derive(Clone)]
 pub(super) struct Grant {
     pub code: usize,
-    pub terms: Terms,
+    pub terms: GrantTerms,
     pub access: (usize, String),
     /// All refresh tokens so far, the latest one last.
     refresh: Vec<(usize, String)>,
@@ -50,34 +50,36 @@ pub(super) fn scopes_in(claims: &Value) -> BTreeSet<&str> {
     claims["scope"].as_str().unwrap_or_default().split_whitespace().collect()
 }
 
-fn refreshing(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
+fn refresh_request(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
     Request::grant(probe, ledger, by, "refresh_token").with("refresh_token", token)
 }
 
 impl Grant {
     /// The request in which the app presents its latest refresh token.
-    pub fn refreshing(&self, probe: &Probe, ledger: &Ledger) -> Request {
-        refreshing(probe, ledger, self.terms.app, &self.refresh.last().expect("a grant has a refresh token").1)
+    pub fn refresh_request(&self, probe: &Probe, ledger: &Ledger) -> Request {
+        refresh_request(probe, ledger, self.terms.app, &self.refresh.last().expect("a grant has a refresh token").1)
     }
 }
 
-impl Terms {
-    pub fn are_of(&self, who: Who, app: App) -> bool {
+impl GrantTerms {
+    pub fn belong_to(&self, who: ScriptUser, app: App) -> bool {
         self.browser.who == who && self.app == app
     }
 
     /// Makes a code or a refresh token end with the session in which it was granted. With `offline_access` the
     /// credential outlives the session.
     pub fn bind(&self, credential: Credential, expires_s: u64) -> Credential {
-        let credential = credential.at(self.browser.who, self.app, self.browser.factors);
+        let credential = credential.for_app(self.browser.who, self.app, self.browser.factors);
         if self.scopes.contains(&OFFLINE) {
             return credential.until(expires_s.min(self.given_s + OFFLINE_S));
         }
-        credential.ends_with([Tie::Credential(self.browser.number)]).until(expires_s.min(self.browser.expires_s()))
+        credential
+            .ends_with([Dependency::Credential(self.browser.number)])
+            .until(expires_s.min(self.browser.expires_s()))
     }
 
-    /// Copies of a token request that ask for more than the person granted, each with a description of the excess.
-    pub fn exceeded(&self, request: &Request) -> [(&'static str, Request); 2] {
+    /// Variants of a token request that exceed the grant, each with a description.
+    pub fn excessive_requests(&self, request: &Request) -> [(&'static str, Request); 2] {
         let resource = if self.is_narrow { FILES } else { "https://evil.example" };
         [
             ("with a different resource", request.with("resource", resource)),
@@ -85,11 +87,11 @@ impl Terms {
         ]
     }
 
-    /// Checks the claims about the person: those of granted scopes must have their current values, and the others must
-    /// be absent.
+    /// Checks the user's claims. Those of granted scopes must have their current values, and all others must be
+    /// absent.
     fn check_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
         let who = self.browser.who;
-        let Some(account) = ledger.people.get(&who) else { return Ok(()) };
+        let Some(account) = ledger.users.get(&who) else { return Ok(()) };
         let groups = account.groups.iter().filter(|group| self.app != App::Wiki || **group == GROUPS[0]);
         let known = [
             ("email", "email", json!(account.email)),
@@ -100,46 +102,47 @@ impl Terms {
             ("groups", "groups", json!(groups.collect::<Vec<_>>())),
         ];
         for (scope, claim, value) in known {
-            let due = if self.scopes.contains(&scope) { value } else { Value::Null };
-            ensure!(claims[claim] == due, "the claim {claim} is {}, expected {due}", claims[claim]);
+            let expected = if self.scopes.contains(&scope) { value } else { Value::Null };
+            ensure!(claims[claim] == expected, "the claim {claim} is {}, expected {expected}", claims[claim]);
         }
         Ok(())
     }
 
-    /// Checks the claims about the person in an access token or its introspection response. Only apps with
-    /// `access_token_claims` get any.
+    /// Checks the user's claims in an access token or introspection response. Only apps with `access_token_claims`
+    /// receive any.
     pub fn check_access_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
         let scopes = if self.app.has_access_token_claims() { self.scopes.clone() } else { Vec::new() };
-        Terms { scopes, ..self.clone() }.check_claims(ledger, claims)
+        GrantTerms { scopes, ..self.clone() }.check_claims(ledger, claims)
     }
 }
 
-impl Caller {
-    pub fn draw_terms(&self, browser: &SignedIn) -> Terms {
+impl ScriptRunner {
+    pub fn random_terms(&self, browser: &BrowserSession) -> GrantTerms {
         let mut scopes = vec!["openid"];
         scopes.extend(["email", "profile", "groups", "read", OFFLINE].into_iter().filter(|_| self.once_in(2)));
         let browser = browser.clone();
-        Terms { app: self.app, browser, scopes, given_s: self.now_s(), is_narrow: false, is_payment: false }
+        GrantTerms { app: self.app, browser, scopes, given_s: self.now_s(), is_narrow: false, is_payment: false }
     }
 
     /// Checks a response of the token endpoint, and records its tokens in the ledger under this code.
-    pub fn hold_grant(&mut self, code: usize, terms: Terms, reply: TokenReply) -> Result<Grant> {
+    pub fn track_grant(&mut self, code: usize, terms: GrantTerms, reply: TokenReply) -> Result<Grant> {
         let (who, app) = (self.who, self.app);
         self.check_id_token(&terms, &reply)?;
         self.check_access_token(&terms, &reply)?;
         self.try_stolen_access_token(&reply)?;
-        let access = self.access_token(terms.clone(), reply.access_token.clone()).ends_with([Tie::Grant(code)]);
-        let access = (self.hold(access)?, reply.access_token);
+        let access =
+            self.access_token(terms.clone(), reply.access_token.clone()).ends_with([Dependency::Grant(code)]);
+        let access = (self.track(access)?, reply.access_token);
         let former = self.ledger.grants.extract_if(.., |grant| grant.code == code).next();
         let mut refresh = former.map(|grant| grant.refresh).unwrap_or_default();
         // A token that is only repeated keeps its entry in the ledger, and so its expiry.
         if let Some(token) = reply.refresh_token.filter(|token| refresh.last().is_none_or(|last| last.1 != *token)) {
-            let held = token.clone();
+            let tracked = token.clone();
             let credential = Credential::new(format!("{who}'s refresh token for {app}"), move |probe, ledger| {
-                Ok(probe.grants(&refreshing(probe, ledger, app, &held)))
+                Ok(probe.grants(&refresh_request(probe, ledger, app, &tracked)))
             });
-            let credential = terms.bind(credential.ends_with([Tie::Grant(code)]), self.now_s() + IDLE_S);
-            refresh.push((self.hold(credential)?, token));
+            let credential = terms.bind(credential.ends_with([Dependency::Grant(code)]), self.now_s() + IDLE_S);
+            refresh.push((self.track(credential)?, token));
         }
         ensure!(!refresh.is_empty(), "{app} did not receive a refresh token");
         let grant = Grant { code, terms, access, refresh };
@@ -147,11 +150,11 @@ impl Caller {
         Ok(grant)
     }
 
-    fn access_token(&self, terms: Terms, token: String) -> Credential {
+    fn access_token(&self, terms: GrantTerms, token: String) -> Credential {
         let (who, app, own) = (self.who, self.app, claims_of(&token));
         let factors = terms.browser.factors;
         let credential = Credential::new(format!("{who}'s access token for {app}"), move |probe, ledger| {
-            let userinfo = probe.userinfo(&Request::bearing(probe, ledger, app, &token));
+            let userinfo = probe.userinfo(&Request::userinfo(probe, ledger, app, &token));
             let found = probe.introspect(ledger, App::Auditor, &token);
             ensure!(
                 userinfo.is_some() == found.is_some(),
@@ -165,10 +168,10 @@ impl Caller {
             terms.check_access_claims(ledger, &found).context("the introspection response")?;
             terms.check_claims(ledger, &userinfo).map(|()| true)
         });
-        credential.at(who, app, factors).until(self.now_s() + app.access_ttl_s())
+        credential.for_app(who, app, factors).until(self.now_s() + app.access_ttl_s())
     }
 
-    fn check_id_token(&mut self, terms: &Terms, reply: &TokenReply) -> Result<()> {
+    fn check_id_token(&mut self, terms: &GrantTerms, reply: &TokenReply) -> Result<()> {
         let (app, claims) =
             (self.app, claims_of(reply.id_token.as_deref().context("the response contains no ID token")?));
         ensure!(
@@ -183,22 +186,25 @@ impl Caller {
             "acr does not match the number of factors used"
         );
         let scopes = if app == App::Wiki { terms.scopes.clone() } else { Vec::new() };
-        Terms { scopes, ..terms.clone() }.check_claims(&self.ledger, &claims).context("the ID token")?;
+        GrantTerms { scopes, ..terms.clone() }.check_claims(&self.ledger, &claims).context("the ID token")?;
         let sub = claims["sub"].as_str().context("the ID token has no sub")?;
         ensure!(
             claims_of(&reply.access_token)["sub"] == sub,
             "the access token and the ID token identify different users"
         );
-        let meant = (self.account().number, app == App::Shop);
-        for (known, whose) in &self.ledger.subjects {
-            ensure!(known != sub || *whose == meant, "{app} received a sub that was used for another user or sector");
-            ensure!(known == sub || *whose != meant, "{app} received a different sub for the same user");
+        let identity = (self.account().number, app == App::Shop);
+        for (known, owner) in &self.ledger.subjects {
+            ensure!(
+                known != sub || *owner == identity,
+                "{app} received a sub that was used for another user or sector"
+            );
+            ensure!(known == sub || *owner != identity, "{app} received a different sub for the same user");
         }
-        self.ledger.subjects.insert(sub.to_owned(), meant);
+        self.ledger.subjects.insert(sub.to_owned(), identity);
         Ok(())
     }
 
-    fn check_access_token(&self, terms: &Terms, reply: &TokenReply) -> Result<()> {
+    fn check_access_token(&self, terms: &GrantTerms, reply: &TokenReply) -> Result<()> {
         let claims = claims_of(&reply.access_token);
         let (scopes, given) = (scopes_in(&claims), terms.scopes.iter().copied().collect());
         ensure!(scopes == given, "the access token has the scopes {scopes:?}, expected {given:?}");
@@ -220,34 +226,37 @@ impl Caller {
                 "{by} can introspect a token issued to {app}"
             );
         }
-        let bearing = |token: &str| Request::bearing(&probe, &self.ledger, app, token);
-        let right = bearing(token);
-        let mut flawed = vec![
-            ("an altered token", bearing(&altered(token))),
+        let bearing = |token: &str| Request::userinfo(&probe, &self.ledger, app, token);
+        let valid = bearing(token);
+        let mut invalid = vec![
+            ("an altered token", bearing(&tamper(token))),
             ("an ID token", bearing(reply.id_token.as_deref().unwrap_or_default())),
         ];
-        if let Some(proof) = &right.proof {
-            flawed.push(("a bound token without a proof", right.proving(None)));
-            flawed.push(("a proof signed with another key", right.by_key_of_thief(&probe)));
-            flawed.push(("a proof for another token", right.proving(Some(proof.with("ath", "other")))));
-            flawed.push(("a proof without a token hash", right.proving(Some(keys::OWN.proof(&probe, "/userinfo")))));
+        if let Some(proof) = &valid.proof {
+            invalid.push(("a bound token without a proof", valid.with_proof(None)));
+            invalid.push(("a proof signed with another key", valid.with_attacker_key(&probe)));
+            invalid.push(("a proof for another token", valid.with_proof(Some(proof.with("ath", "other")))));
+            invalid.push((
+                "a proof without a token hash",
+                valid.with_proof(Some(keys::HONEST_KEY.proof(&probe, "/userinfo"))),
+            ));
         }
-        if right.certificate.is_some() {
+        if valid.certificate.is_some() {
             for certificate in [None, certificate(KIOSK_HOST, 2041, true)] {
-                flawed.push(("a bound token without its certificate", Request { certificate, ..right.clone() }));
+                invalid.push(("a bound token without its certificate", Request { certificate, ..valid.clone() }));
             }
         }
-        for (flaw, request) in flawed {
-            ensure!(probe.userinfo(&request).is_none(), "userinfo accepts {flaw}");
+        for (defect, request) in invalid {
+            ensure!(probe.userinfo(&request).is_none(), "userinfo accepts {defect}");
         }
         Ok(())
     }
 
-    /// Picks a grant of the current person and app whose refresh token is still valid. If there is none, redeems a
-    /// code.
+    /// Picks a grant of the current user and app with a valid refresh token, or redeems a code if there is none.
     pub async fn grant(&mut self) -> Result<Option<Grant>> {
         let is_good = |grant: &&Grant| {
-            grant.terms.are_of(self.who, self.app) && grant.refresh.last().is_some_and(|last| self.is_good(last.0))
+            grant.terms.belong_to(self.who, self.app)
+                && grant.refresh.last().is_some_and(|last| self.is_valid(last.0))
         };
         let good: Vec<&Grant> = self.ledger.grants.iter().filter(is_good).collect();
         if good.is_empty() { self.redeem().await } else { Ok(Some(self.one_of(&good).clone())) }
@@ -257,35 +266,35 @@ impl Caller {
         let Some(Grant { code, terms, refresh, .. }) = self.grant().await? else { return Ok(()) };
         let ((number, token), older) = refresh.split_last().expect("a grant has a refresh token");
         let (app, probe) = (self.app, self.probe());
-        let right = refreshing(&probe, &self.ledger, app, token);
-        let mut flawed = vec![
-            ("presented by another app", refreshing(&probe, &self.ledger, App::Stranger, token)),
-            ("that was altered", right.with("refresh_token", altered(token))),
-            ("with additional scopes", right.with("scope", "openid write")),
-            ("with additional claims", right.with("scope", "openid phone")),
+        let valid = refresh_request(&probe, &self.ledger, app, token);
+        let mut invalid = vec![
+            ("presented by another app", refresh_request(&probe, &self.ledger, App::Stranger, token)),
+            ("that was altered", valid.with("refresh_token", tamper(token))),
+            ("with additional scopes", valid.with("scope", "openid write")),
+            ("with additional claims", valid.with("scope", "openid phone")),
         ];
-        flawed.extend((app == App::Wallet).then(|| ("with a different DPoP key", right.by_key_of_thief(&probe))));
-        probe.grants_none("a refresh token", flawed.into_iter().chain(terms.exceeded(&right)))?;
-        probe.grants_none("a refresh token", right.unproven(&probe, app))?;
+        invalid.extend((app == App::Wallet).then(|| ("with a different DPoP key", valid.with_attacker_key(&probe))));
+        probe.expect_rejected("a refresh token", invalid.into_iter().chain(terms.excessive_requests(&valid)))?;
+        probe.expect_rejected("a refresh token", valid.invalid_auth_variants(&probe, app))?;
         // Some apps send a list that includes scopes which they cannot get.
-        let listed = right.with("scope", format!("{} payroll unknown", terms.scopes.join(" ")));
-        let reply = self.tokens(if matches!(app, App::Shop | App::Phone) { &listed } else { &right }).await?;
+        let listed = valid.with("scope", format!("{} payroll unknown", terms.scopes.join(" ")));
+        let reply = self.tokens(if matches!(app, App::Shop | App::Phone) { &listed } else { &valid }).await?;
         let next = reply.refresh_token.as_ref().context("the response to a refresh contains no refresh token")?;
         ensure!(app != App::Phone || next != token, "the refresh token for {app} was not rotated");
-        self.hold_grant(code, terms, reply)?;
+        self.track_grant(code, terms, reply)?;
         if app != App::Phone {
             return Ok(());
         }
         self.ledger.shorten(*number, self.now_s() + RETRY_S);
         let Some((number, copy)) = older.last() else { return Ok(()) };
-        self.ledger.end(Tie::Credential(*number), "its successor was used");
+        self.ledger.end(Dependency::Credential(*number), "its successor was used");
         // An old token that has expired is only refused. Its reuse does not end the grant, so that case is skipped.
-        if self.once_in(2) && probe.grants(&right.with("refresh_token", copy)) {
+        if self.once_in(2) && probe.grants(&valid.with("refresh_token", copy)) {
             ensure!(
-                self.tokens(&right.with("refresh_token", copy)).await.is_err(),
+                self.tokens(&valid.with("refresh_token", copy)).await.is_err(),
                 "an old refresh token is accepted"
             );
-            self.ledger.end(Tie::Grant(code), "an old refresh token was reused");
+            self.ledger.end(Dependency::Grant(code), "an old refresh token was reused");
         }
         Ok(())
     }
@@ -293,20 +302,20 @@ impl Caller {
     pub async fn revoke(&mut self) -> Result<()> {
         let Some(Grant { code, access, refresh, .. }) = self.grant().await? else { return Ok(()) };
         match refresh.last().filter(|_| self.once_in(2)) {
-            Some((_, token)) => self.revoke_token(token, Tie::Grant(code)).await,
-            None => self.revoke_token(&access.1, Tie::Credential(access.0)).await,
+            Some((_, token)) => self.revoke_token(token, Dependency::Grant(code)).await,
+            None => self.revoke_token(&access.1, Dependency::Credential(access.0)).await,
         }
     }
 
     /// The app revokes a token. Sometimes another app tries that instead, which ends nothing.
-    pub async fn revoke_token(&mut self, token: &str, tie: Tie) -> Result<()> {
+    pub async fn revoke_token(&mut self, token: &str, dependency: Dependency) -> Result<()> {
         let (by, probe) = (if self.once_in(4) { App::Stranger } else { self.app }, self.probe());
-        let request = Request::by(&probe, &self.ledger, by, "/revoke").with("token", token);
+        let request = Request::from_app(&probe, &self.ledger, by, "/revoke").with("token", token);
         if by == App::Stranger {
             return self.send_revocation(&request, false).await.map(drop);
         }
         ensure!(self.send_revocation(&request, self.once_in(2)).await?, "a valid revocation request is rejected");
-        self.ledger.end(tie, "it was revoked");
+        self.ledger.end(dependency, "it was revoked");
         Ok(())
     }
 }

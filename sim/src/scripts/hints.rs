@@ -1,15 +1,15 @@
-//! The errand that replaces a signing key. An ID token must serve as a logout hint for as long as its session lasts,
+//! The script that rotates a signing key. An ID token must remain a valid logout hint for its session's lifetime,
 //! unless its key is withdrawn.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use symbolon_core::admin::{RotateSigningKey, WithdrawSigningKey};
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{Leaving, SignOut, jwks};
+use symbolon_core::oauth::{LogoutOutcome, SignOut, jwks};
 use zeroize::Zeroizing;
 
 use super::request::Request;
-use super::sessions::SignedIn;
+use super::sessions::BrowserSession;
 use super::*;
 
 /// Nodes in turmoil mode run for this long after a rotation, so that the new key can take over before they are stopped.
@@ -25,11 +25,11 @@ impl Probe {
     fn accepts_hint(&self, app: App, id_token: &str, cookie: Option<Zeroizing<String>>) -> bool {
         let request = Request::default().with("id_token_hint", id_token);
         let query = request.with("post_logout_redirect_uri", app.address("bye")).query();
-        matches!(self.ask(SignOut { query, cookie }), Leaving::AtOnce(_, Some(_)))
+        matches!(self.ask(SignOut { query, cookie }), LogoutOutcome::AtOnce(_, Some(_)))
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Gets an ID token in a session that lasts for weeks, and then rotates the key that signed it.
     pub async fn rotate_key(&mut self) -> Result<()> {
         self.withdraw_retired_key().await?;
@@ -37,7 +37,7 @@ impl Caller {
         let Some(browser) = self.sign_in_over(&former, true).await? else { return Ok(()) };
         self.redeem().await?;
         if let Some((app, id_token)) = self.ledger.id_tokens_of(&browser).pop() {
-            self.hold_hint(&browser, app, id_token)?;
+            self.track_hint(&browser, app, id_token)?;
         }
         self.ask(RotateSigningKey).await?;
         if let Some(node) = self.replica.http() {
@@ -46,7 +46,7 @@ impl Caller {
         Ok(())
     }
 
-    fn hold_hint(&mut self, browser: &SignedIn, app: App, id_token: String) -> Result<()> {
+    fn track_hint(&mut self, browser: &BrowserSession, app: App, id_token: String) -> Result<()> {
         let (who, cookie) = (browser.who, browser.cookie.clone());
         let credential = Credential::new(format!("{who}'s ID token for {app}"), move |probe, ledger| {
             let is_open = probe.ask(OpenSession { cookie: cookie.clone() }).is_ok();
@@ -57,8 +57,8 @@ impl Caller {
             );
             Ok(is_open)
         });
-        let credential = credential.of(who).ends_with([Tie::Credential(browser.number)]);
-        self.hold(credential.until(browser.expires_s())).map(drop)
+        let credential = credential.for_user(who).ends_with([Dependency::Credential(browser.number)]);
+        self.track(credential.until(browser.expires_s())).map(drop)
     }
 
     /// Withdraws a key that has left the JWK Set and still verifies a hint, if there is one. The ledger does not know

@@ -1,5 +1,5 @@
-//! Errands about reusable invitations: their limit, their preset groups, what ends them, and partitions. Each errand
-//! creates its own users and groups, so the ledger's accounts are not affected.
+//! Scripts for reusable invitations: use limits, preset groups, revocation and partitions. Each creates its own users
+//! and groups, so the ledger's accounts are unaffected.
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use symbolon_core::admin::{
     CreateInvitation, DeleteGroup, DeleteUser, EditGroup, ReadInvitation, RevokeInvitation, SetDisabled,
     SetMembership, UseInvitation,
 };
-use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::UserInvitation;
 use symbolon_core::testkit::USER;
 
 use super::accounts::new_user;
 use super::*;
-use crate::worlds::ADMINS;
+use crate::modes::ADMINS;
 
 const PASSWORD: &str = "violet harbor quartz 41 lantern";
 
@@ -53,10 +53,10 @@ fn creation(creator: &str, max_uses: u32, groups: &[&str]) -> CreateInvitation {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Creates an invitation. `None` while a member runs a release without invitations.
     async fn create_invitation(&self, question: CreateInvitation) -> Result<Option<Invitation>> {
-        let created = match self.replica.pose(question).await? {
+        let created = match self.replica.request(question).await? {
             Err(Refusal::Invalid(invalid)) if invalid.field == "nodes" => return Ok(None),
             answer => answer.context("a valid invitation is rejected")?,
         };
@@ -65,7 +65,7 @@ impl Caller {
     }
 
     async fn is_accepted(&self, question: UseInvitation) -> Result<bool> {
-        Ok(self.replica.pose(question).await?.is_ok())
+        Ok(self.replica.request(question).await?.is_ok())
     }
 
     /// The uses of an invitation and their excess, as administrators see them.
@@ -88,11 +88,11 @@ impl Caller {
 
     pub async fn use_invitation(&mut self) -> Result<()> {
         for group in [ADMINS, HELPERS] {
-            let answer = self.replica.pose(creation(USER, 1, &[group])).await?;
+            let answer = self.replica.request(creation(USER, 1, &[group])).await?;
             ensure!(answer.is_err(), "an invitation can grant the role of the group {group}");
         }
         let [group, first, second, third] =
-            ["cohort", "first", "second", "third"].map(|name| format!("{name}{}", self.ledger.errands));
+            ["cohort", "first", "second", "third"].map(|name| format!("{name}{}", self.ledger.script_count));
         self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
         let Some(invitation) = self.create_invitation(creation(USER, 2, &[&group])).await? else { return Ok(()) };
         let flawed = [
@@ -126,12 +126,12 @@ impl Caller {
         let by_operator = CreateInvitation { creator: Actor::Operator, ..creation(USER, 1, &[]) };
         let Some(unused) = self.create_invitation(by_operator).await? else { return Ok(()) };
         let credential = Credential::new("an invitation link".into(), move |probe, _| Ok(unused.is_open(probe)));
-        self.hold(credential.ends_with([Tie::Everything]).until(self.now_s() + DAY_S)).map(drop)
+        self.track(credential.ends_with([Dependency::Everything]).until(self.now_s() + DAY_S)).map(drop)
     }
 
     /// Ends an invitation in each way. Undoing the cause must not revive it.
     pub async fn end_invitation(&mut self) -> Result<()> {
-        let name = format!("host{}", self.ledger.errands);
+        let name = format!("host{}", self.ledger.script_count);
         let administrator = || {
             let mut user = new_user(&name, PASSWORD, json!({}));
             user.groups.insert(ADMINS.into());
@@ -154,7 +154,8 @@ impl Caller {
                     (_, false) => self.ask(DeleteUser { name }).await?,
                     (_, true) => drop(self.ask(administrator()).await?),
                 }
-                let is_accepted = self.is_accepted(invitation.join_as(&format!("latecomer{}", self.ledger.errands)));
+                let is_accepted =
+                    self.is_accepted(invitation.join_as(&format!("latecomer{}", self.ledger.script_count)));
                 ensure!(!is_accepted.await?, "an invitation is accepted, although {cause}");
             }
         }
@@ -170,13 +171,13 @@ impl Caller {
         }
         let Some(shared) = self.create_invitation(creation(USER, LIMIT as u32, &[])).await? else { return Ok(()) };
         let Some(revoked) = self.create_invitation(creation(USER, 5, &[])).await? else { return Ok(()) };
-        let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.errands);
+        let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.script_count);
         self.ask(shared.join_as(&name("early", 0))).await?;
         self.replica.await_agreement().await;
 
         self.replica.isolate();
-        (0..LIMIT).for_each(|number| self.replica.pose_at_peer(shared.join_as(&name("there", number))));
-        self.replica.pose_at_peer(revoked.join_as(&name("racer", 0)));
+        (0..LIMIT).for_each(|number| self.replica.spawn_at_peer(shared.join_as(&name("there", number))));
+        self.replica.spawn_at_peer(revoked.join_as(&name("racer", 0)));
         for number in 0..LIMIT - 1 {
             self.ask(shared.join_as(&name("here", number))).await?;
         }

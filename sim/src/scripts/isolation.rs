@@ -1,7 +1,7 @@
-//! The errand at a node that is partitioned from its peers. The node may answer that it is unavailable, but must not
-//! reject a client that only its peers know yet. An unknown user is refused like a wrong password.
+//! The script for a node that is partitioned from its peers. The node may report that it is unavailable, but must not
+//! reject a client that only its peers know. An unknown user is rejected like a wrong password.
 
-use symbolon_core::admin::{CreateGiven, Given, new_client};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::login::LogIn;
 use symbolon_core::oauth::Authorization;
 
@@ -12,33 +12,37 @@ use super::*;
 
 const SECRET: &str = "a-secret-that-an-administrator-gave";
 
-impl Caller {
+impl ScriptRunner {
     /// Isolates this node, adds a user and a client at a peer, and sends a request for one of them to this node. After
     /// the node has rejoined, it must accept both.
-    pub async fn cut_off(&mut self) -> Result<()> {
+    pub async fn query_isolated_node(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return Ok(());
         }
         self.replica.await_agreement().await;
         self.replica.isolate();
-        let name = format!("late{}", self.ledger.errands);
-        let given = Given { id: Some(name.clone()), secret: Some(SECRET.to_owned().into()), ..Given::default() };
-        self.replica.pose_at_peer(CreateGiven(new_client(&App::Wiki.profile())?, given));
-        self.replica.pose_at_peer(new_user(&name, SECRET, json!({})));
+        let name = format!("late{}", self.ledger.script_count);
+        let given = ClientOptions {
+            id: Some(name.clone()),
+            secret: Some(SECRET.to_owned().into()),
+            ..ClientOptions::default()
+        };
+        self.replica.spawn_at_peer(CreateClientWithOptions(new_client(&App::Wiki.profile())?, given));
+        self.replica.spawn_at_peer(new_user(&name, SECRET, json!({})));
         let token = Request::default().with("grant_type", "client_credentials");
         let token = token.with("client_id", &name).with("client_secret", SECRET);
         let log_in = || LogIn { username: name.clone(), password: SECRET.to_owned().into() };
         let visit = parameters(&name, &App::Wiki.address("back"), "openid").query();
-        let says_no = match self.below(3) {
+        let is_rejected = match self.below(3) {
             0 => {
-                let is_refused = matches!(self.replica.pose(log_in()).await, Ok(Err(_)));
+                let is_refused = matches!(self.replica.request(log_in()).await, Ok(Err(_)));
                 ensure!(is_refused, "an isolated node does not refuse the sign-in of an unknown user");
                 false
             }
             1 => matches!(self.open_authorization(&visit, None).await, Ok(Authorization::Broken { .. })),
             _ => matches!(self.token_status(&token).await, Ok(status) if status != 200 && status != 503),
         };
-        ensure!(!says_no, "an isolated node rejects {name}, which exists on a peer, instead of returning 503");
+        ensure!(!is_rejected, "an isolated node rejects {name}, which exists on a peer, instead of returning 503");
         self.replica.rejoin().await;
         self.ask(log_in()).await?;
         self.tokens(&token).await.map(drop)

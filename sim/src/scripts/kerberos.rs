@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use symbolon_core::admin::{CreateGiven, Given, new_client};
-use symbolon_core::ask::Attested;
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::hbac::{HbacRequest, HbacRule, HbacSelector};
 use symbolon_core::oauth::Authorize;
+use symbolon_core::request::DirectoryResponse;
 
-use super::authorization::{parameters, returned};
+use super::authorization::{parameters, response_param};
 use super::request::Request;
 use super::*;
 
@@ -33,13 +33,13 @@ pub fn ticket_owner(token: &[u8]) -> Option<String> {
 }
 
 /// Finds a user by the name in a principal. Like `sAMAccountName`, the directory's attribute has no realm.
-pub(super) fn by_principal(principal: &str) -> Attested {
+pub(super) fn by_principal(principal: &str) -> DirectoryResponse {
     let name = principal.split('@').next().filter(|name| USERS.contains(name));
-    name.map_or(Attested::Nobody, |name| entry(name, DirectoryState::Normal))
+    name.map_or(DirectoryResponse::Nobody, |name| entry(name, DirectoryState::Normal))
 }
 
 /// The directory's entry for one of [`USERS`].
-pub(super) fn entry(name: &str, state: DirectoryState) -> Attested {
+pub(super) fn entry(name: &str, state: DirectoryState) -> DirectoryResponse {
     let rule = HbacRule {
         is_enabled: state != DirectoryState::HbacRuleDisabled,
         users: HbacSelector::Listed(["guards"].into()),
@@ -51,24 +51,28 @@ pub(super) fn entry(name: &str, state: DirectoryState) -> Attested {
     let is_allowed = HbacRequest { user: &user, host: &host, service: &BTreeSet::new() }.is_allowed_by(&rules);
     let groups = Vec::from_iter(is_allowed.then_some(Upstream::HBAC));
     let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!(groups))];
-    Attested::Person { subject: name.to_owned(), claims: claims.into_iter().collect() }
+    DirectoryResponse::Person { subject: name.to_owned(), claims: claims.into_iter().collect() }
 }
 
 impl Probe {
     /// Whether an authorization request from a browser with this session cookie results in a code.
     pub(super) fn authorizes(&self, request: &Request, cookie: &str) -> bool {
-        returned(&self.ask(Authorize::new(&request.query(), Some(cookie.to_owned().into()))), "code").is_some()
+        response_param(&self.ask(Authorize::new(&request.query(), Some(cookie.to_owned().into()))), "code").is_some()
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Registers an app for the users whom the HBAC rules allow, and returns its authorization request.
     pub(super) async fn add_portal(&self) -> Result<Request> {
         let profile =
             json!({ "client_name": "Portal", "token_endpoint_auth_method": "none", "redirect_uris": [REDIRECT_URI] });
-        let id = Some(format!("portal-{}", self.ledger.errands));
-        let given = Given { id, rule: json!({ "for": [HBAC_GROUP] }), ..Given::default() };
-        Ok(parameters(self.ask(CreateGiven(new_client(&profile)?, given)).await?.id, REDIRECT_URI, "openid"))
+        let id = Some(format!("portal-{}", self.ledger.script_count));
+        let given = ClientOptions { id, rule: json!({ "for": [HBAC_GROUP] }), ..ClientOptions::default() };
+        Ok(parameters(
+            self.ask(CreateClientWithOptions(new_client(&profile)?, given)).await?.id,
+            REDIRECT_URI,
+            "openid",
+        ))
     }
 
     pub async fn change_hbac_rules(&mut self) -> Result<()> {
@@ -81,7 +85,7 @@ impl Caller {
         for state in [HbacRuleDisabled, Normal, HbacRulesHidden, Normal] {
             self.recheck_with(state).await?;
             for cookie in &cookies {
-                ensure!(self.probe().opens(cookie), "a change of the HBAC rules signed a user out");
+                ensure!(self.probe().accepts_cookie(cookie), "a change of the HBAC rules signed a user out");
                 match (self.probe().authorizes(&request, cookie), state) {
                     (false, Normal) => bail!("a user has no access, although an HBAC rule allows it"),
                     (true, HbacRuleDisabled) => bail!("a user has access through a disabled HBAC rule"),

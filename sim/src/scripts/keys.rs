@@ -1,4 +1,4 @@
-//! The keys of callers, and the JWTs and certificates that they make with them.
+//! The keys of simulated clients, and the JWTs and certificates that they sign.
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use symbolon_core::crypto::{PublicPoint, Signature};
 use symbolon_core::oauth::ClientCertificate;
 
 use super::*;
-use crate::worlds::core_mode::crypto::{point, sign_as};
+use crate::modes::core_mode::crypto::{point, sign_as};
 
 /// An ES256 key in the fast, simulated cryptography of core mode.
 #[derive(Clone, Copy)]
 pub(crate) struct Key(pub usize);
 
 /// The key of honest apps and issuers.
-pub(crate) const OWN: Key = Key(usize::MAX);
-pub(super) const THIEF: Key = Key(usize::MAX - 1);
+pub(crate) const HONEST_KEY: Key = Key(usize::MAX);
+pub(super) const ATTACKER_KEY: Key = Key(usize::MAX - 1);
 
 /// A JWT before it is signed.
 #[derive(Clone)]
@@ -59,7 +59,7 @@ impl Jwt {
         let (now_s, name) = (probe.now_s(), probe.unique());
         let claims =
             json!({ "iss": issuer, "sub": subject, "aud": ISSUER, "iat": now_s, "exp": now_s + 120, "jti": name });
-        Jwt { header: json!({ "alg": "ES256" }), claims, key: OWN }
+        Jwt { header: json!({ "alg": "ES256" }), claims, key: HONEST_KEY }
     }
 
     pub fn with(&self, claim: &str, value: impl Into<Value>) -> Jwt {
@@ -74,10 +74,10 @@ impl Jwt {
     }
 
     /// Copies of this assertion that a node must reject, each with a description of its flaw.
-    pub fn flawed(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
+    pub fn invalid_variants(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let (past_s, future_s) = (probe.now_s() - 4 * MINUTE_S, probe.now_s() + HOUR_S);
         vec![
-            ("signed by an attacker", Jwt { key: THIEF, ..self.clone() }),
+            ("signed by an attacker", Jwt { key: ATTACKER_KEY, ..self.clone() }),
             ("with alg=none", Jwt { header: json!({ "alg": "none" }), ..self.clone() }),
             ("for another server", self.with("aud", format!("{ISSUER}.evil.example"))),
             ("for a list of other servers", self.with("aud", json!(["https://evil.example"]))),
@@ -88,11 +88,11 @@ impl Jwt {
     }
 
     /// Copies of this DPoP proof that a node must reject, each with a description of its flaw.
-    pub fn flawed_proofs(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
+    pub fn invalid_proofs(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let mut untyped = self.clone();
         untyped.header["typ"] = json!("JWT");
         vec![
-            ("signed by an attacker", Jwt { key: THIEF, ..self.clone() }),
+            ("signed by an attacker", Jwt { key: ATTACKER_KEY, ..self.clone() }),
             ("of another type", untyped),
             ("for another method", self.with("htm", "PUT")),
             ("for another endpoint", self.with("htu", format!("{ISSUER}/other"))),
@@ -104,14 +104,14 @@ impl Jwt {
     }
 }
 
-/// The claims of a JWT, unverified. They are null if the text is no JWT.
+/// The unverified claims of a JWT, or null if it cannot be parsed.
 pub(crate) fn claims_of(token: &str) -> Value {
     let bytes = token.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
     bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
 
-/// A sealed value or a JWT with one character changed, near its end.
-pub(super) fn altered(value: &str) -> String {
+/// Changes one character near the end of an encrypted value or JWT.
+pub(super) fn tamper(value: &str) -> String {
     let (before, after) = value.split_at(value.len() - 8);
     format!("{before}{}{}", if after.starts_with('A') { 'B' } else { 'A' }, &after[1..])
 }
@@ -125,11 +125,11 @@ pub(super) fn sha256(text: &str) -> String {
 }
 
 /// A client certificate for a host, as a node sees it after the TLS handshake. It expires on 1 January of `year`.
-pub(super) fn certificate(host: &str, year: i32, is_vouched_for: bool) -> Option<Arc<ClientCertificate>> {
+pub(super) fn certificate(host: &str, year: i32, is_trusted: bool) -> Option<Arc<ClientCertificate>> {
     let mut params = rcgen::CertificateParams::new([host.to_owned()]).expect("the host is ASCII");
     params.not_after = rcgen::date_time_ymd(year, 1, 1);
-    let made = params.self_signed(&CertificateKey(OWN.point())).expect("the parameters are complete");
-    ClientCertificate::read(made.der(), is_vouched_for).map(Arc::new)
+    let signed = params.self_signed(&CertificateKey(HONEST_KEY.point())).expect("the parameters are complete");
+    ClientCertificate::read(signed.der(), is_trusted).map(Arc::new)
 }
 
 struct CertificateKey(PublicPoint);

@@ -1,25 +1,25 @@
-//! Errands about links that outlive what they depend on: the address to which they were mailed, and the account or
-//! role of their creator.
+//! Scripts for links that outlive a dependency: the address to which they were mailed, or their creator's account or
+//! role.
 
 use symbolon_core::admin::{EditUser, EndSessions, SetDisabled, SetMembership};
-use symbolon_core::ask::Actor;
 use symbolon_core::login::{Link, LinkPurpose, MakeLink, MakeMailedLink, ReadLink};
+use symbolon_core::request::Actor;
 
 use super::accounts::new_user;
-use super::links::value_of;
+use super::links::link_secret;
 use super::*;
-use crate::worlds::ADMINS;
+use crate::modes::ADMINS;
 
 /// A link for this user, which also ends with their sessions and after a day.
-fn credential(what: &str, who: Who, link: &Link, now_s: u64) -> Credential {
-    let value = value_of(link);
+fn credential(what: &str, who: ScriptUser, link: &Link, now_s: u64) -> Credential {
+    let value = link_secret(link);
     let credential = Credential::new(format!("{what} for {who}"), move |probe, _| {
         Ok(probe.ask(ReadLink { link: value.clone().into(), session: None }).is_ok())
     });
-    credential.of(who).until(now_s + DAY_S)
+    credential.for_user(who).until(now_s + DAY_S)
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Mails a link to the user. Sometimes their address is corrected or they become an administrator afterwards.
     pub async fn mail_link(&mut self) -> Result<()> {
         let (who, account) = (self.who, self.account().clone());
@@ -29,7 +29,7 @@ impl Caller {
         let like = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
         let link = self.probe().ask(MakeMailedLink { like, address: account.email.clone() })?;
         let mailed = credential("an emailed link", who, &link.context("no link was created")?, self.now_s());
-        self.hold(mailed.ends_with([Tie::Address(who)]).needs(Gate::NoAdministrator(who)))?;
+        self.track(mailed.ends_with([Dependency::Address(who)]).needs(Precondition::NoAdministrator(who)))?;
         match self.below(4) {
             0 => self.mistype_address().await,
             1 => {
@@ -38,7 +38,7 @@ impl Caller {
             }
             2 if self.account().groups.insert(ADMINS) => {
                 self.ask(SetMembership { user: self.name(), group: ADMINS.into(), belongs: true }).await?;
-                self.look().await
+                self.verify_ledger().await
             }
             _ => Ok(()),
         }
@@ -48,10 +48,10 @@ impl Caller {
     async fn mistype_address(&mut self) -> Result<()> {
         let email = format!("{}@example.org", self.probe().unique());
         self.ask(EditUser { name: self.name(), profile: json!({ "email": email }), password: None }).await?;
-        self.ledger.end(Tie::Address(self.who), "the email address has since been changed");
+        self.ledger.end(Dependency::Address(self.who), "the email address has since been changed");
         self.account().email = email;
         self.account().is_email_verified = false;
-        self.hold_address()?;
+        self.track_address()?;
         // The ledger expects an explicit flag in tokens.
         self.ask(EditUser { name: self.name(), profile: json!({ "email_verified": false }), password: None }).await
     }
@@ -64,7 +64,7 @@ impl Caller {
         self.account().is_email_verified = true;
         let number = self.account().address_number;
         self.ledger.reinstate(number);
-        self.look().await
+        self.verify_ledger().await
     }
 
     /// An administrator creates a link for the user, loses their access, and gets it back. The link must stay invalid.
@@ -72,13 +72,13 @@ impl Caller {
         if self.account().is_disabled {
             return Ok(());
         }
-        let name = format!("creator{}", self.ledger.errands);
+        let name = format!("creator{}", self.ledger.script_count);
         let mut creator = new_user(&name, &self.probe().unique(), json!({}));
         creator.groups.insert(ADMINS.into());
         self.ask(creator).await?;
         let make = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::User(name.clone()) };
         let link = self.probe().ask(make)?.context("no link was created")?;
-        let number = self.hold(credential("an administrator's link", self.who, &link, self.now_s()))?;
+        let number = self.track(credential("an administrator's link", self.who, &link, self.now_s()))?;
         let why = match self.below(3) {
             0 => {
                 for disabled in [true, false] {
@@ -97,7 +97,7 @@ impl Caller {
                 "its creator was signed out everywhere"
             }
         };
-        self.ledger.end(Tie::Credential(number), why);
+        self.ledger.end(Dependency::Credential(number), why);
         Ok(())
     }
 }

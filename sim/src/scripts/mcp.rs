@@ -1,29 +1,31 @@
 //! The operation in which MCP clients get tokens for MCP servers, and lose them in each documented way.
 
-use symbolon_core::admin::{CreateGiven, DeleteClient, EditClient, Given, Register, SetDenial, new_client};
-use symbolon_core::oauth::{Allow, Authorization, Introspect, TakeBack};
+use symbolon_core::admin::{
+    ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, Register, SetDenial, new_client,
+};
+use symbolon_core::oauth::{Authorization, GrantConsent, Introspect, RevokeConsent};
 use symbolon_core::state::Capability;
 
-use super::authorization::{parameters, returned};
+use super::authorization::{parameters, response_param};
 use super::keys::claims_of;
 use super::request::Request;
-use super::sessions::SignedIn;
+use super::sessions::BrowserSession;
 use super::*;
 
 const DOCUMENT: &str = "https://agent.example/client.json";
 /// A copy of the document at another URL.
 const COPY: &str = "https://copy.example/client.json";
-const BACK: &str = "https://agent.example/back";
+const REDIRECT_URI: &str = "https://agent.example/back";
 const IDLE_S: u64 = 15 * DAY_S;
 
 /// The response of the web servers that publish client ID metadata documents.
 pub fn client_document(url: &str) -> Option<Arc<str>> {
-    let document = json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [BACK] });
+    let document = json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [REDIRECT_URI] });
     [DOCUMENT, COPY].contains(&url).then(|| document.to_string().into())
 }
 
 #[derive(Clone, Copy)]
-enum Ending {
+enum RevocationCause {
     Denial,
     Rule,
     Block,
@@ -41,28 +43,37 @@ struct Server {
     secret: String,
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn use_mcp(&mut self) -> Result<()> {
         let view = self.replica.view().context("the node stopped during the operation")?;
         if !view.supports(Capability::MCP) || !view.members_without(Capability::MCP).is_empty() {
             return Ok(());
         }
         let Some(browser) = self.browser().await? else { return Ok(()) };
-        if self.ledger.shuts(Gate::MeetsPolicy(self.who, browser.factors)).is_some() {
+        if self.ledger.unmet_reason(Precondition::MeetsPolicy(self.who, browser.factors)).is_some() {
             return Ok(());
         }
-        let endings = [Ending::Denial, Ending::Rule, Ending::Block, Ending::Consent, Ending::Deletion, Ending::Later];
+        let endings = [
+            RevocationCause::Denial,
+            RevocationCause::Rule,
+            RevocationCause::Block,
+            RevocationCause::Consent,
+            RevocationCause::Deletion,
+            RevocationCause::Later,
+        ];
         for (place, ending) in endings.into_iter().enumerate() {
             let server = self.add_mcp_server(place).await?;
             let client = match ending {
                 // Revoking consent ends a client's access to all servers, so this client is used for nothing else.
-                Ending::Consent => self.register_mcp_client("Revoked").await?,
-                Ending::Deletion | Ending::Later if self.once_in(2) => self.register_mcp_client("Editor").await?,
+                RevocationCause::Consent => self.register_mcp_client("Revoked").await?,
+                RevocationCause::Deletion | RevocationCause::Later if self.once_in(2) => {
+                    self.register_mcp_client("Editor").await?
+                }
                 _ => DOCUMENT.to_owned(),
             };
             let held = self.connect_mcp(&browser, &server, &client).await?;
             if let Some(why) = self.end_mcp(ending, &server, &client).await? {
-                held.into_iter().for_each(|number| self.ledger.end(Tie::Credential(number), why));
+                held.into_iter().for_each(|number| self.ledger.end(Dependency::Credential(number), why));
                 self.ledger.present_just_ended(&self.probe())?;
             }
         }
@@ -70,15 +81,18 @@ impl Caller {
     }
 
     async fn add_mcp_server(&self, place: usize) -> Result<Server> {
-        let id = format!("mcp{}-{place}", self.ledger.errands);
+        let id = format!("mcp{}-{place}", self.ledger.script_count);
         let url = format!("https://{id}.example/mcp");
         let client = new_client(&json!({ "client_name": id, "mcp_resource": url, "scope": "ask act" }))?;
-        let created = self.ask(CreateGiven(client, Given { id: Some(id.clone()), ..Given::default() })).await?;
+        let created = self
+            .ask(CreateClientWithOptions(client, ClientOptions { id: Some(id.clone()), ..ClientOptions::default() }))
+            .await?;
         Ok(Server { id, url, secret: created.secret.context("an MCP server has no secret")?.to_string() })
     }
 
     async fn register_mcp_client(&self, name: &str) -> Result<String> {
-        let metadata = json!({ "client_name": name, "redirect_uris": [BACK], "grant_types": ["client_credentials"] });
+        let metadata =
+            json!({ "client_name": name, "redirect_uris": [REDIRECT_URI], "grant_types": ["client_credentials"] });
         let answer = match self.replica.http() {
             Some(node) => node.register_without_token(&metadata).await?,
             None => self.ask(Register::new(metadata, None)).await?,
@@ -90,11 +104,11 @@ impl Caller {
     }
 
     /// Gets and refreshes tokens. Returns the ledger's numbers of the latest access token and refresh token.
-    async fn connect_mcp(&mut self, browser: &SignedIn, server: &Server, client: &str) -> Result<[usize; 2]> {
+    async fn connect_mcp(&mut self, browser: &BrowserSession, server: &Server, client: &str) -> Result<[usize; 2]> {
         let is_offline = self.once_in(2);
         let scope = if is_offline { "ask offline_access" } else { "ask" };
         let request =
-            parameters(client, BACK, &format!("openid {scope}")).with("resource", format!("{}/", server.url));
+            parameters(client, REDIRECT_URI, &format!("openid {scope}")).with("resource", format!("{}/", server.url));
         for (flaw, request) in [
             ("for an unregistered resource", request.with("resource", ISSUER)),
             ("without PKCE", request.without("code_challenge").without("code_challenge_method")),
@@ -107,13 +121,14 @@ impl Caller {
         let Authorization::Consent(page) = self.open_authorization(&request.query(), Some(browser)).await? else {
             bail!("the user is not asked for consent to a new MCP server");
         };
-        let next = self.replica.pose(Allow { request: page.request, cookie: browser.cookie.clone() }).await?;
+        let next =
+            self.replica.request(GrantConsent { request: page.request, cookie: browser.cookie.clone() }).await?;
         let answer = self.open_authorization(&next.context("valid consent is rejected")?, Some(browser)).await?;
-        let code = returned(&answer, "code").context("an MCP client did not receive a code")?;
+        let code = response_param(&answer, "code").context("an MCP client did not receive a code")?;
 
         let by_client = Request::default().with("client_id", client).with("resource", &server.url);
         let redemption =
-            by_client.with("grant_type", "authorization_code").with("code", code).with("redirect_uri", BACK);
+            by_client.with("grant_type", "authorization_code").with("code", code).with("redirect_uri", REDIRECT_URI);
         let first = self.tokens(&redemption.with("code_verifier", codes::VERIFIER)).await?.refresh_token;
         let refreshing = by_client.with("grant_type", "refresh_token");
         let first = first.context("an MCP client did not receive a refresh token")?;
@@ -124,14 +139,14 @@ impl Caller {
         let is_exact = claims["aud"] == server.url && claims["scope"] == scope && reply.id_token.is_none();
         ensure!(is_exact, "an MCP client received more than its server's audience and scopes");
         self.probe()
-            .grants_none("an MCP server", [("with another resource", refreshing.with("resource", ISSUER))])?;
+            .expect_rejected("an MCP server", [("with another resource", refreshing.with("resource", ISSUER))])?;
 
         let who = self.who;
         let introspection = Request::default().with("client_id", &server.id).with("client_secret", &server.secret);
         let introspection = introspection.with("token", reply.access_token);
         let access = Credential::new(format!("{who}'s access token for {}", server.id), move |probe, _| {
             Ok(probe
-                .ask(Introspect::new(introspection.sent(probe)))
+                .ask(Introspect::new(introspection.to_core(probe)))
                 .is_ok_and(|found| json!(found)["active"] == true))
         });
         let refresh = Credential::new(format!("{who}'s refresh token for {}", server.id), move |probe, _| {
@@ -141,47 +156,49 @@ impl Caller {
             true => refresh.until(self.now_s() + IDLE_S),
             false => {
                 let expires_s = browser.expires_s().min(self.now_s() + IDLE_S);
-                refresh.ends_with([Tie::Credential(browser.number)]).until(expires_s)
+                refresh.ends_with([Dependency::Credential(browser.number)]).until(expires_s)
             }
         };
-        let bind =
-            |one: Credential| one.of(who).needs(Gate::Enabled(who)).needs(Gate::MeetsPolicy(who, browser.factors));
+        let bind = |one: Credential| {
+            one.for_user(who).needs(Precondition::Enabled(who)).needs(Precondition::MeetsPolicy(who, browser.factors))
+        };
         let access = bind(access.until(self.now_s() + reply.expires_in));
-        Ok([self.hold(access)?, self.hold(bind(refresh))?])
+        Ok([self.track(access)?, self.track(bind(refresh))?])
     }
 
     /// Ends the client's access to the server, and returns the reason.
-    async fn end_mcp(&self, ending: Ending, server: &Server, client: &str) -> Result<Option<&'static str>> {
+    async fn end_mcp(&self, ending: RevocationCause, server: &Server, client: &str) -> Result<Option<&'static str>> {
         let edit = |profile| EditClient { id: server.id.clone(), profile };
         Ok(Some(match ending {
-            Ending::Denial => {
+            RevocationCause::Denial => {
                 for denied in [true, false] {
                     let (user, client) = (self.name(), server.id.clone());
                     self.ask(SetDenial { user, client, denied, by: "operator".into() }).await?;
                 }
                 "the user has since been denied access to the MCP server"
             }
-            Ending::Rule => {
+            RevocationCause::Rule => {
                 self.ask(edit(json!({ "for": [] }))).await?;
                 "the MCP server's access rule admits no user"
             }
-            Ending::Block => {
+            RevocationCause::Block => {
                 self.ask(edit(json!({ "mcp_blocked_clients": ["agent.example"] }))).await?;
                 "the MCP client is blocked"
             }
-            Ending::Consent => {
-                let request = TakeBack { user: self.name(), client: symbolon_core::state::mcp_client_key(client) };
+            RevocationCause::Consent => {
+                let request =
+                    RevokeConsent { user: self.name(), client: symbolon_core::state::mcp_client_key(client) };
                 match self.replica.http() {
                     Some(node) => node.revoke_mcp_client(&request).await?,
-                    None => self.replica.pose(request).await?,
+                    None => self.replica.request(request).await?,
                 }
                 "the user's consent for the MCP client was revoked"
             }
-            Ending::Deletion => {
+            RevocationCause::Deletion => {
                 self.ask(DeleteClient { id: server.id.clone() }).await?;
                 "the MCP server was deleted"
             }
-            Ending::Later => return Ok(None),
+            RevocationCause::Later => return Ok(None),
         }))
     }
 }

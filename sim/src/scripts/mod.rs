@@ -1,13 +1,13 @@
-//! Errands: the everyday business of people, apps and administrators, one after the other, at nodes that agree.
+//! Scripted operations (scripts): routine tasks of users, apps and administrators, run one at a time on a converged
+//! cluster.
 //!
-//! While faults are injected a node may have stale state, so checks can demand little of a single answer. Between
-//! errands all nodes agree, so every answer is predictable. The [`Ledger`] lists every credential that a caller was
-//! given, and the events that end it according to the manual. Each errand presents the credentials again: a valid one
-//! has to work, and an ended one must not. Each new credential is also presented in the wrong ways that a thief would
-//! try.
+//! Under faults a node may have stale state, so little can be asserted about a single response. Nodes converge
+//! between scripts, so every response is predictable. The [`Ledger`] lists each issued credential and the events that
+//! revoke it according to the manual. Each script presents the credentials again: valid ones must be accepted, and
+//! revoked ones rejected. Each new credential is also misused as an attacker would.
 //!
-//! Errands see only the answers of nodes. They never read the replicated state, and import none of the product's
-//! constants for limits.
+//! Scripts observe only responses. They never read the replicated state, and import none of the product's limit
+//! constants.
 
 mod access;
 mod account_conflicts;
@@ -57,23 +57,23 @@ use tokio::sync::Mutex;
 pub use apps::App;
 pub use http::{Browsers, check_route_table};
 pub use kerberos::ticket_owner;
-pub use ledger::{Ledger, Who};
+pub use ledger::{Ledger, ScriptUser};
 pub use mcp::client_document;
 pub use providers::directory;
 pub use rechecks::DirectoryState;
 pub use transport::Transport;
 
-use self::caller::{Caller, Probe};
-use self::ledger::{Credential, Gate, Tie};
-use crate::plan::verb::Errand;
-use crate::worlds::Heard;
+use self::caller::{Probe, ScriptRunner};
+use self::ledger::{Credential, Dependency, Precondition};
+use crate::modes::CallResult;
+use crate::plan::action::Errand;
 
 pub(crate) const MINUTE_S: u64 = 60;
 pub(crate) const HOUR_S: u64 = 60 * MINUTE_S;
 pub(crate) const DAY_S: u64 = 24 * HOUR_S;
 const HELPERS: &str = "helpers";
 
-/// Declares all tasks: the method that does each, its weight in drawn plans, and its title.
+/// Declares each task with its method, its weight in generated plans, and its title.
 macro_rules! tasks {
     ($($(#[$attribute:meta])* $name:ident $method:ident $weight:literal $title:literal,)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +81,7 @@ macro_rules! tasks {
         pub enum Task { $($(#[$attribute])* $name,)* }
 
         impl Task {
-            /// All tasks, each with its weight in drawn plans.
+            /// All tasks, each with its weight in generated plans.
             pub const ALL: &[(Task, usize)] = &[$((Task::$name, $weight),)*];
 
             /// The title, in which `PERSON` and `APP` stand for the names.
@@ -89,7 +89,7 @@ macro_rules! tasks {
                 match self { $(Task::$name => $title,)* }
             }
 
-            async fn run(self, caller: &mut Caller) -> Result<()> {
+            async fn run(self, caller: &mut ScriptRunner) -> Result<()> {
                 match self { $(Task::$name => Box::pin(caller.$method()).await.map(drop),)* }
             }
         }
@@ -97,13 +97,13 @@ macro_rules! tasks {
 }
 
 tasks! {
-    Look look 0 "verify all issued credentials",
+    Look verify_ledger 0 "verify all issued credentials",
     SignIn sign_in 3 "PERSON signs in",
     SignInAgain sign_in_again 3 "PERSON signs in where a session already exists",
     SignOut sign_out 3 "PERSON signs out",
     SignOutDuringSignIn sign_out_during_sign_in 1 "PERSON signs out and signs in again on two sides of a partition",
     SignOutAtApp sign_out_at_app 1 "APP signs PERSON out",
-    SignInElsewhere sign_in_elsewhere 1 "a user with the same name as PERSON signs in through an upstream provider",
+    SignInElsewhere sign_in_by_provider 1 "a user with the same name as PERSON signs in through an upstream provider",
     SignInByDirectory sign_in_by_directory 1 "a directory user signs in with a password",
     LeaveDirectory leave_directory 1 "a signed-in user is removed from the directory or locked there",
     SignInWithKerberos sign_in_with_kerberos 1 "a directory user signs in with a Kerberos ticket",
@@ -117,7 +117,7 @@ tasks! {
     Rename rename 1 "rename PERSON and one of their groups",
     RenameConflict rename_conflict 1 "a rename conflicts with a change on another node",
     Disable disable 1 "disable PERSON",
-    DeletePerson delete_person 2 "delete PERSON",
+    DeletePerson delete_user 2 "delete PERSON",
     AddAuthenticator add_authenticator 2 "PERSON sets up an authenticator app",
     RenewRecoveryCodes renew_recovery_codes 1 "PERSON generates new recovery codes",
     DropFactors drop_factors 1 "turn off two-factor authentication for PERSON",
@@ -137,7 +137,7 @@ tasks! {
     Restrict restrict 2 "set the access rule of APP",
     Deny deny 2 "deny or restore PERSON's access to APP",
     #[serde(rename = "revoke-consent", alias = "take-back")]
-    TakeBack take_back 1 "PERSON revokes consent for APP",
+    TakeBack revoke_consent 1 "PERSON revokes consent for APP",
     Authorize authorize 3 "APP gets a code for PERSON",
     SignRequest sign_request 1 "an app sends a signed request for PERSON",
     Redeem redeem 8 "APP gets tokens for PERSON",
@@ -148,7 +148,7 @@ tasks! {
     PasswordLogin password_login 1 "a program gets tokens with PERSON's password",
     Exchange exchange 3 "a service exchanges a token issued to APP for PERSON",
     ServiceToken service_token 2 "APP gets a token for itself",
-    OutsideToken outside_token 1 "a program presents a token from another issuer",
+    OutsideToken external_token 1 "a program presents a token from another issuer",
     RotateSecret rotate_secret 1 "rotate the secret of APP",
     RotateKey rotate_key 1 "rotate the key that signed PERSON's ID token for APP",
     DeleteApp delete_app 1 "delete APP",
@@ -162,7 +162,7 @@ tasks! {
     Register register 1 "an app registers itself and requests authorization from PERSON",
     UseMcp use_mcp 1 "MCP clients get tokens for PERSON, and lose them",
     Race race 3 "two nodes change PERSON or APP concurrently",
-    CutOff cut_off 1 "a new user or app sends a request to an isolated node",
+    CutOff query_isolated_node 1 "a new user or app sends a request to an isolated node",
     TryRoutes try_routes 10 "a caller with one role requests every route",
     FollowPages follow_pages 5 "a browser follows the redirects from an app to the node and back",
     OpenProtectedSite open_protected_site 1 "PERSON opens sites that forward auth protects",
@@ -202,7 +202,7 @@ impl Task {
     }
 }
 
-/// Turns on the options that errands use.
+/// Enables the options that scripts require.
 pub fn configure(config: &mut Config) {
     config.helper_group = HELPERS.into();
     config.certificates_at = Some("https://certificates.issuer.example".into());
@@ -212,25 +212,25 @@ pub fn configure(config: &mut Config) {
     config.directory = Some(kerberos::directory_settings());
 }
 
-/// Waits until all nodes agree, and runs one errand with the ledger of the run.
-pub async fn run(transport: Transport, errand: Errand, shared: Arc<Mutex<Ledger>>) -> Result<Heard> {
+/// Waits for convergence, then runs one script against the run's ledger.
+pub async fn run(transport: Transport, script: Errand, shared: Arc<Mutex<Ledger>>) -> Result<CallResult> {
     let mut ledger = shared.try_lock().context("another model-checked operation is in progress")?;
     transport.await_agreement().await;
-    let outcome = perform(transport.clone(), errand, std::mem::take(&mut ledger)).await;
+    let outcome = perform(transport.clone(), script, std::mem::take(&mut ledger)).await;
     let outcome = transport.http().map_or(Ok(()), http::HttpNode::verdict).and(outcome);
-    Ok(Heard::Errand(outcome.map(|next| *ledger = next).map_err(|broken| format!("{broken:#}"))))
+    Ok(CallResult::Errand(outcome.map(|next| *ledger = next).map_err(|violation| format!("{violation:#}"))))
 }
 
-/// Returns the ledger for the next errand. An error describes a broken promise.
-async fn perform(transport: Transport, errand: Errand, ledger: Ledger) -> Result<Ledger> {
-    let mut caller = Caller::new(transport, &errand, ledger);
-    caller.look().await?;
+/// Runs a script and returns the updated ledger. An error describes a violated guarantee.
+async fn perform(transport: Transport, script: Errand, ledger: Ledger) -> Result<Ledger> {
+    let mut caller = ScriptRunner::new(transport, &script, ledger);
+    caller.verify_ledger().await?;
     caller.prepare_apps().await?;
-    caller.prepare_person().await?;
+    caller.prepare_user().await?;
     if let Some(node) = caller.replica.http() {
         node.keep_long_lived_sessions().await?;
     }
-    errand.task.run(&mut caller).await?;
+    script.task.run(&mut caller).await?;
     // This node has acknowledged the changes, so it has to obey them at once.
     caller.ledger.present_just_ended(&caller.probe())?;
     if let Some(node) = caller.replica.http() {
@@ -239,3 +239,7 @@ async fn perform(transport: Transport, errand: Errand, ledger: Ledger) -> Result
     }
     Ok(caller.ledger)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::ScriptUser as Who;

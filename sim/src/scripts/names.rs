@@ -1,25 +1,25 @@
-//! Errands that rename users and groups. The ledger keeps expecting the original names in every claim, so all later
-//! errands check that a rename reaches no app by itself.
+//! Scripts that rename users and groups. The ledger still expects the original names in every claim, so later scripts
+//! check that a rename alone does not change what apps receive.
 
 use symbolon_core::admin::{AddUser, DeleteUser, EditClient, EditGroup, RenameGroup, RenameUser, SetMembership};
-use symbolon_core::ask::Refusal;
 use symbolon_core::oauth::IssueToken;
+use symbolon_core::request::Refusal;
 
 use super::accounts::{new_password, new_user};
 use super::apps::GROUPS;
-use super::authorization::{parameters, returned};
+use super::authorization::{parameters, response_param};
 use super::codes::VERIFIER;
 use super::keys::claims_of;
 use super::request::Request;
-use super::sessions::SignedIn;
+use super::sessions::BrowserSession;
 use super::*;
-use crate::worlds::ADMINS;
+use crate::modes::ADMINS;
 
 fn rename(user: &str, name: &str) -> RenameUser {
     RenameUser { user: user.to_owned(), name: name.to_owned() }
 }
 
-impl Caller {
+impl ScriptRunner {
     fn fresh_name(&self) -> String {
         format!("id-{}", self.probe().unique())
     }
@@ -34,14 +34,14 @@ impl Caller {
         if !self.can_rename() {
             return Ok(());
         }
-        self.turn_to(App::Wiki).await?;
+        self.select_app(App::Wiki).await?;
         let (who, name, group) = (self.who, self.fresh_name(), self.fresh_name());
         self.account().groups.insert(GROUPS[0]);
         self.ask(SetMembership { user: self.name(), group: GROUPS[0].into(), belongs: true }).await?;
         let browser = self.sign_in().await?;
         self.ask(rename(&self.name(), &name)).await?;
         self.ask(RenameGroup { group: GROUPS[0].into(), name: group.clone() }).await?;
-        self.hold_alias(name.clone())?;
+        self.track_alias(name.clone())?;
 
         let probe = self.probe();
         ensure!(probe.ask(new_user(&name, "", json!({}))).is_err(), "a new user can take {who}'s new name");
@@ -60,22 +60,22 @@ impl Caller {
     }
 
     /// Records a new name in the ledger. It signs the user in until they are deleted.
-    fn hold_alias(&mut self, name: String) -> Result<()> {
+    fn track_alias(&mut self, name: String) -> Result<()> {
         let who = self.who;
         let credential = Credential::new(format!("{who}'s new name"), move |probe, ledger| {
-            Ok(ledger.people.get(&who).is_some_and(|account| probe.log_in(&name, &account.password).is_some()))
+            Ok(ledger.users.get(&who).is_some_and(|account| probe.log_in(&name, &account.password).is_some()))
         });
-        self.hold(credential.ends_with([Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+        self.track(credential.ends_with([Dependency::Account(who)]).needs(Precondition::Enabled(who))).map(drop)
     }
 
     /// Checks the names that [`App::Wiki`] would receive for this session.
-    fn expect_names(&self, browser: &SignedIn, user: &str, group: &str) -> Result<()> {
+    fn expect_names(&self, browser: &BrowserSession, user: &str, group: &str) -> Result<()> {
         let (probe, back) = (self.probe(), App::Wiki.address("back"));
         let answer = probe.visit(&parameters(App::Wiki, &back, "openid profile groups").query(), browser);
-        let code = returned(&answer, "code").context("a renamed user's session gets no code")?;
+        let code = response_param(&answer, "code").context("a renamed user's session gets no code")?;
         let request = Request::grant(&probe, &self.ledger, App::Wiki, "authorization_code");
         let request = request.with("code", code).with("code_verifier", VERIFIER).with("redirect_uri", back);
-        let claims = claims_of(&probe.ask(IssueToken(request.sent(&probe)))?.sign().access_token);
+        let claims = claims_of(&probe.ask(IssueToken(request.to_core(&probe)))?.sign().access_token);
         let (received, due) = (json!([claims["preferred_username"], claims["groups"]]), json!([user, [group]]));
         ensure!(received == due, "it received the names {received}, expected {due}");
         Ok(())
@@ -125,6 +125,6 @@ impl Caller {
     /// Renames a user on another node, concurrently with the next request to this one.
     async fn rename_at_peer(&self, user: &str, name: &str) {
         self.replica.await_agreement().await;
-        self.replica.pose_at_peer(rename(user, name));
+        self.replica.spawn_at_peer(rename(user, name));
     }
 }

@@ -1,55 +1,56 @@
-//! An errand in which a user changes their own email address. Each confirmation link enters the ledger, and ends
-//! before the errand does.
+//! A script in which a user changes their email address. The ledger tracks each confirmation link, and all become
+//! invalid before the script ends.
 
 use symbolon_core::login::{CancelEmailChange, ConfirmEmailChange, RequestEmailChange};
 
-use super::links::value_of;
-use super::sessions::SignedIn;
+use super::links::link_secret;
+use super::sessions::BrowserSession;
 use super::*;
 
 /// A request that awaits confirmation.
-struct Pending {
+struct PendingAddress {
     /// The number of the link in the ledger.
     number: usize,
     link: String,
     address: String,
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn change_own_email(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
         let replaced = self.request_address(&browser).await?;
-        self.ledger.end(Tie::Credential(replaced.number), "the user has since requested another address");
+        self.ledger.end(Dependency::Credential(replaced.number), "the user has since requested another address");
         let cancelled = self.request_address(&browser).await?;
         self.ledger.present_just_ended(&self.probe())?;
         self.ask(CancelEmailChange { session: browser.session.clone() }).await?;
-        self.ledger.end(Tie::Credential(cancelled.number), "the user has since canceled the request");
+        self.ledger.end(Dependency::Credential(cancelled.number), "the user has since canceled the request");
         self.ledger.present_just_ended(&self.probe())?;
 
-        let Pending { link, address, .. } = self.request_address(&browser).await?;
+        let PendingAddress { link, address, .. } = self.request_address(&browser).await?;
         self.ask(ConfirmEmailChange { link: link.into(), user: self.name() }).await?;
-        self.ledger.end(Tie::Address(self.who), "the user has since confirmed a new email address");
+        self.ledger.end(Dependency::Address(self.who), "the user has since confirmed a new email address");
         (self.account().email, self.account().is_email_verified) = (address, true);
-        self.hold_address()?;
+        self.track_address()?;
         self.ledger.present_just_ended(&self.probe())?;
 
         self.request_address(&browser).await?;
         self.set_password().await
     }
 
-    async fn request_address(&mut self, browser: &SignedIn) -> Result<Pending> {
+    async fn request_address(&mut self, browser: &BrowserSession) -> Result<PendingAddress> {
         let (who, address) = (self.who, format!("{}@example.org", self.probe().unique()));
         let request = || RequestEmailChange { session: browser.session.clone(), address: address.clone() };
         let late = self.probe().later(6 * MINUTE_S);
         ensure!(late.ask(request()).is_err(), "an email change is still allowed six minutes after sign-in");
-        let link = value_of(&self.ask(request()).await?.link);
+        let link = link_secret(&self.ask(request()).await?.link);
         let password = self.account().password.clone();
         ensure!(self.probe().log_in(&address, &password).is_none(), "{who} can sign in with a pending email address");
         let held = link.clone();
         let credential = Credential::new(format!("{who}'s email confirmation link"), move |probe, _| {
             Ok(probe.ask(ConfirmEmailChange { link: held.clone().into(), user: who.to_string() }).is_ok())
         });
-        let number = self.hold(credential.of(who).ends_with([Tie::Address(who)]).until(self.now_s() + DAY_S))?;
-        Ok(Pending { number, link, address })
+        let number =
+            self.track(credential.for_user(who).ends_with([Dependency::Address(who)]).until(self.now_s() + DAY_S))?;
+        Ok(PendingAddress { number, link, address })
     }
 }

@@ -1,28 +1,28 @@
-//! Errands about required two-factor authentication and password checks. Each restores the default policies before it ends.
+//! Scripts for two-factor and password policies. Each restores the default policies before it ends.
 
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::{EditGroup, ResetFactors, SetMembership, SetPolicies};
-use symbolon_core::ask::Actor;
 use symbolon_core::login::{
-    BeginAuthenticatorEnrolment, Enrol, EnrolmentProof, FirstFactor, MakeEnrolmentLink, OpenSession, Passed,
-    ReadEnrolment, ShowSecondFactor, totp,
+    BeginAuthenticatorEnrolment, Enrol, EnrolmentProof, FirstFactor, FirstFactorResult, MakeEnrolmentLink,
+    OpenSession, ReadEnrolment, VerifySecondFactor, totp,
 };
+use symbolon_core::request::Actor;
 use symbolon_core::time::Wall;
 
 use super::accounts::new_user;
-use super::links::value_of;
+use super::links::link_secret;
 use super::*;
 
 /// The default grace period.
 const GRACE_S: u64 = 7 * DAY_S;
-/// Nodes accept the next code of an authenticator app too. A user's second enrolment in one errand needs it.
+/// Nodes also accept the next TOTP code, which a user's second enrolment within one script needs.
 pub(super) const NEXT_CODE_S: u64 = 30;
 
 fn policies(values: Value) -> SetPolicies {
     SetPolicies { values, replaces: true, author: None }
 }
 
-/// A user who exists for one errand, and whom a policy covers.
+/// A temporary user to whom a policy applies.
 pub(super) struct Enrollee {
     pub name: String,
     pub password: String,
@@ -31,10 +31,10 @@ pub(super) struct Enrollee {
 impl Enrollee {
     /// Signs in with the password, which must result in an enrolment ticket that opens nothing else.
     fn proof(&self, probe: &Probe, link: Option<&str>) -> Result<EnrolmentProof> {
-        let Some(Passed::Half(ticket)) = probe.log_in(&self.name, &self.password) else {
+        let Some(FirstFactorResult::Half(ticket)) = probe.log_in(&self.name, &self.password) else {
             bail!("a user who must set up a second factor did not receive an enrolment ticket");
         };
-        let second_step = ShowSecondFactor { ticket: ticket.0.clone(), proof: factors::typed("000000") };
+        let second_step = VerifySecondFactor { ticket: ticket.0.clone(), proof: factors::code_proof("000000") };
         ensure!(
             probe.ask(OpenSession { cookie: ticket.0.clone() }).is_err() && probe.ask(second_step).is_err(),
             "an enrolment ticket opens a session"
@@ -62,7 +62,7 @@ impl Enrollee {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Whether the cluster accepts policies, which it does not while a member runs an older release.
     fn accepts_policies(&self) -> bool {
         self.probe().ask(policies(json!({ "two_factor": "everyone" }))).is_ok()
@@ -88,14 +88,14 @@ impl Caller {
             let (here, there) =
                 if is_strict_here || !self.replica.has_peer() { (strict, lax) } else { (lax, strict) };
             if self.replica.has_peer() {
-                self.replica.pose_at_peer(policies(there));
+                self.replica.spawn_at_peer(policies(there));
             }
             self.ask(policies(here)).await?;
             self.replica.await_agreement().await;
             self.ledger.requires_two_factors = true;
             let (who, password) = (self.who, self.account().password.clone());
             ensure!(
-                !matches!(self.probe().log_in(who, &password), Some(Passed::In(_))),
+                !matches!(self.probe().log_in(who, &password), Some(FirstFactorResult::In(_))),
                 "{who} signed in with a password alone, although a policy requires two factors"
             );
             self.ledger.present_under_policy(&self.probe())?;
@@ -119,8 +119,9 @@ impl Caller {
         if !self.accepts_policies() {
             return Ok(());
         }
-        let user = Enrollee { name: format!("enrollee{}", self.ledger.errands), password: self.probe().unique() };
-        let group = format!("guarded{}", self.ledger.errands);
+        let user =
+            Enrollee { name: format!("enrollee{}", self.ledger.script_count), password: self.probe().unique() };
+        let group = format!("guarded{}", self.ledger.script_count);
         self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
         self.ask(new_user(&user.name, &user.password, json!({}))).await?;
         self.ask(policies(json!({ "two_factor_groups": [group] }))).await?;
@@ -132,7 +133,7 @@ impl Caller {
         let first = || user.enrolment(&self.probe(), None, 0)?.context("a user cannot enrol during the grace period");
         let (own, other) = (first()?, first()?);
         if self.replica.has_peer() {
-            self.replica.pose_at_peer(other);
+            self.replica.spawn_at_peer(other);
             self.ask(own).await?;
             self.replica.await_agreement().await;
             let needs_link = !user.can_enrol(&self.probe(), None).context("after two concurrent first enrolments")?;
@@ -143,7 +144,7 @@ impl Caller {
         }
 
         let link = self.ask(MakeEnrolmentLink { user: user.name.clone(), maker: Actor::Operator }).await?;
-        let link = value_of(&link.context("no enrolment link was created")?);
+        let link = link_secret(&link.context("no enrolment link was created")?);
         match self.replica.http() {
             Some(node) => node.enrol_with_link(&user, &link).await?,
             None => {

@@ -1,23 +1,23 @@
-//! Errands in which people sign in through an upstream OpenID provider or an LDAP directory. This module simulates
+//! Scripts in which users sign in through an upstream OpenID provider or an LDAP directory. This module simulates
 //! both.
 
 use std::collections::BTreeMap;
 
 use symbolon_core::admin::SetDisabled;
-use symbolon_core::ask::{Actor, Attested, Inquiry, Work, Worked};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{
-    ChangePassword, LinkPurpose, LogIn, LogInFromUpstream, MakeLink, MakeMailedLink, Passed, ReadLink, TieUpstream,
-    Vouched,
+    ChangePassword, ExternalIdentity, FirstFactorResult, LinkPurpose, LinkUpstream, LogIn, LogInFromUpstream,
+    MakeLink, MakeMailedLink, ReadLink,
 };
-use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
+use symbolon_core::request::{Actor, DirectoryQuery, DirectoryResponse, Work, WorkResult};
 use symbolon_core::testkit;
 
-use super::keys::{Jwt, OWN};
-use super::links::value_of;
+use super::keys::{HONEST_KEY, Jwt};
+use super::links::link_secret;
 use super::request::Request;
 use super::*;
-use crate::worlds::{ADMINS, simulated};
+use crate::modes::{ADMINS, simulated};
 
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
@@ -28,10 +28,9 @@ pub(super) const SUPPORT: &str = "support";
 /// Only members of this group at the upstream provider may sign in.
 const STAFF: &str = "staff";
 
-/// The data that a node gets when a person returns from the provider: the browser's query and cookie, and the
-/// provider's ID token and userinfo.
+/// The inputs of an upstream callback: the browser's query and cookie, and the provider's ID token and userinfo.
 #[derive(Clone)]
-struct Return {
+struct CallbackInputs {
     query: Request,
     cookie: Option<String>,
     id_token: Jwt,
@@ -56,30 +55,34 @@ pub(crate) fn settings(name: &str) -> Upstream {
 
 /// The directory of simulated nodes. It knows `clerk`, and `retired`, whose account has ended. Like many real ones, it
 /// reports success for an empty password (RFC 4513, section 5.1.2).
-pub fn directory(inquiry: &Inquiry) -> Attested {
-    let name = match inquiry {
-        Inquiry::Password { username, password } if [DIRECTORY_PASSWORD, ""].contains(&password.as_str()) => username,
-        Inquiry::Password { .. } => return Attested::Nobody,
-        Inquiry::Named { username: name } | Inquiry::Person { subject: name } => name,
-        Inquiry::Principal { principal } => return kerberos::by_principal(principal),
+pub fn directory(query: &DirectoryQuery) -> DirectoryResponse {
+    let name = match query {
+        DirectoryQuery::Password { username, password } if [DIRECTORY_PASSWORD, ""].contains(&password.as_str()) => {
+            username
+        }
+        DirectoryQuery::Password { .. } => return DirectoryResponse::Nobody,
+        DirectoryQuery::Named { username: name } | DirectoryQuery::Person { subject: name } => name,
+        DirectoryQuery::Principal { principal } => return kerberos::by_principal(principal),
     };
     let claim = match name.as_str() {
         "clerk" => ("preferred_username".to_owned(), json!(name)),
-        "retired" => (Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED)),
+        "retired" => (ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(ExternalIdentity::HAS_ENDED)),
         name if kerberos::USERS.contains(&name) => return kerberos::entry(name, DirectoryState::Normal),
         _ => return rechecks::entry(name),
     };
-    Attested::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
+    DirectoryResponse::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
 }
 
 /// Answers a call of a node to the provider.
-fn provider(work: Work, back: Option<&Return>) -> Worked {
+fn provider(work: Work, callback: Option<&CallbackInputs>) -> WorkResult {
     let Work::Call(call) = work else { return simulated::work(work) };
     let issuer = settings(PROVIDER).issuer;
-    let answer = match (call.address.rsplit('/').next(), back) {
-        (Some("token"), Some(back)) => json!({ "id_token": back.id_token.signed(), "access_token": "opaque" }),
-        (Some("userinfo"), Some(back)) => back.userinfo.clone(),
-        (Some("jwks"), _) => OWN.jwks(),
+    let answer = match (call.address.rsplit('/').next(), callback) {
+        (Some("token"), Some(callback)) => {
+            json!({ "id_token": callback.id_token.signed(), "access_token": "opaque" })
+        }
+        (Some("userinfo"), Some(callback)) => callback.userinfo.clone(),
+        (Some("jwks"), _) => HONEST_KEY.jwks(),
         _ => json!({
             "issuer": issuer,
             "authorization_endpoint": format!("{issuer}/authorize"),
@@ -88,13 +91,14 @@ fn provider(work: Work, back: Option<&Return>) -> Worked {
             "jwks_uri": format!("{issuer}/jwks"),
         }),
     };
-    Worked::Called { address: call.address, text: Some(answer.to_string().into()), is_new: true }
+    WorkResult::Called { address: call.address, text: Some(answer.to_string().into()), is_new: true }
 }
 
-impl Return {
-    fn vouched(&self, probe: &Probe) -> Option<Vouched> {
+impl CallbackInputs {
+    fn accepted_identity(&self, probe: &Probe) -> Option<ExternalIdentity> {
         let answer = Form::parse(self.query.query().as_bytes()).ok()?;
-        let question = ComeBack { upstream: PROVIDER.into(), answer, cookie: self.cookie.clone().map(Into::into) };
+        let question =
+            UpstreamCallback { upstream: PROVIDER.into(), answer, cookie: self.cookie.clone().map(Into::into) };
         probe.ask_with(question, &mut |work| provider(work, Some(self))).who.ok()
     }
 }
@@ -102,97 +106,101 @@ impl Return {
 impl Probe {
     /// Signs in at the upstream provider, for a page that needs a fresh sign-in, and returns the identity that the node
     /// accepts. Also checks that the node rejects flawed responses.
-    fn travel(&self, userinfo: Value) -> Result<Vouched> {
-        let leave = LeaveFor { upstream: PROVIDER.into(), request: "to=/ui/account".into(), ties: None };
-        let left = self.ask_with(leave, &mut |work| provider(work, None))?;
-        let sent: BTreeMap<String, String> = serde_urlencoded::from_str(&left.address)?;
+    fn sign_in_upstream(&self, userinfo: Value) -> Result<ExternalIdentity> {
+        let leave = StartUpstreamSignIn { upstream: PROVIDER.into(), request: "to=/ui/account".into(), ties: None };
+        let redirect = self.ask_with(leave, &mut |work| provider(work, None))?;
+        let sent: BTreeMap<String, String> = serde_urlencoded::from_str(&redirect.address)?;
         let (state, nonce) = sent.get("state").zip(sent.get("nonce")).context("state or nonce is missing")?;
         let id_token = Jwt::new(self, &settings(PROVIDER).issuer, "").with("sub", userinfo["sub"].clone());
-        let right = Return {
+        let valid = CallbackInputs {
             query: Request::default().with("code", "opaque").with("state", state),
-            cookie: Some(left.cookie.to_string()),
+            cookie: Some(redirect.cookie.to_string()),
             id_token: id_token.with("aud", CLIENT_ID).with("nonce", nonce.as_str()),
             userinfo,
         };
-        let mut tokens = right.id_token.flawed(self);
+        let mut tokens = valid.id_token.invalid_variants(self);
         tokens.extend([
-            ("with another nonce", right.id_token.with("nonce", "other")),
+            ("with another nonce", valid.id_token.with("nonce", "other")),
             ("without a nonce", id_token.with("aud", CLIENT_ID)),
-            ("with another authorized party (azp)", right.id_token.with("azp", "other")),
-            ("from an old sign-in", right.id_token.with("auth_time", self.now_s() - HOUR_S)),
+            ("with another authorized party (azp)", valid.id_token.with("azp", "other")),
+            ("from an old sign-in", valid.id_token.with("auth_time", self.now_s() - HOUR_S)),
         ]);
-        let flawed = [
-            ("in another browser", Return { cookie: Some("other".into()), ..right.clone() }),
-            ("in a browser without cookies", Return { cookie: None, ..right.clone() }),
+        let invalid = [
+            ("in another browser", CallbackInputs { cookie: Some("other".into()), ..valid.clone() }),
+            ("in a browser without cookies", CallbackInputs { cookie: None, ..valid.clone() }),
             (
                 "from another provider",
-                Return { query: right.query.with("iss", "https://evil.example"), ..right.clone() },
+                CallbackInputs { query: valid.query.with("iss", "https://evil.example"), ..valid.clone() },
             ),
-            ("with another user's userinfo", Return { userinfo: json!({ "sub": "other" }), ..right.clone() }),
+            ("with another user's userinfo", CallbackInputs { userinfo: json!({ "sub": "other" }), ..valid.clone() }),
         ];
-        let tokens = tokens.into_iter().map(|(flaw, id_token)| (flaw, Return { id_token, ..right.clone() }));
-        for (flaw, back) in tokens.chain(flawed) {
-            ensure!(back.vouched(self).is_none(), "an ID token from an upstream provider is accepted {flaw}");
+        let tokens =
+            tokens.into_iter().map(|(defect, id_token)| (defect, CallbackInputs { id_token, ..valid.clone() }));
+        for (defect, callback) in tokens.chain(invalid) {
+            ensure!(
+                callback.accepted_identity(self).is_none(),
+                "an ID token from an upstream provider is accepted {defect}"
+            );
         }
-        right.vouched(self).context("a valid response from an upstream provider is rejected")
+        valid.accepted_identity(self).context("a valid response from an upstream provider is rejected")
     }
 
-    pub fn may_help(&self, maker: &str, user: &str) -> bool {
+    pub fn may_create_link(&self, maker: &str, user: &str) -> bool {
         self.ask(MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::User(maker.into()) })
             .is_ok()
     }
 }
 
-impl Caller {
-    /// Somebody signs in through the provider with the person's name and e-mail address, and claims the administrators'
-    /// group. They must get neither the person's account, nor their address, nor that group. In half of the errands, the
-    /// person links that upstream account to their own instead.
-    pub async fn sign_in_elsewhere(&mut self) -> Result<()> {
+impl ScriptRunner {
+    /// An attacker signs in through the provider with the user's name and email address, and claims the
+    /// administrators' group. They must not obtain the account, the address or the group. Half of the time, the user
+    /// links that upstream account instead.
+    pub async fn sign_in_by_provider(&mut self) -> Result<()> {
         let (who, account) = (self.who, self.account().clone());
-        let mut vouched = self.probe().travel(json!({
+        let mut identity = self.probe().sign_in_upstream(json!({
             "sub": self.probe().unique(),
             "preferred_username": who,
             "email": account.email,
             "email_verified": true,
             "groups": [ADMINS, SUPPORT, STAFF],
-            Vouched::OWN_GROUPS: [ADMINS],
+            ExternalIdentity::OWN_GROUPS: [ADMINS],
         }))?;
         if self.once_in(2) {
-            return self.tie(vouched).await;
+            return self.link_upstream(identity).await;
         }
         let first =
-            self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in().map(|logged_in| logged_in.session);
+            self.ask(LogInFromUpstream(identity.clone())).await?.signed_in().map(|logged_in| logged_in.session);
         let first = first.filter(|session| session.sub != account.sub && session.user != self.name());
         let first = first.with_context(|| format!("an upstream user with the same name is signed in as {who}"))?;
         ensure!(
-            !self.probe().may_help(&first.user, testkit::USER),
+            !self.probe().may_create_link(&first.user, testkit::USER),
             "an upstream provider can make a user an administrator"
         );
-        // The person's verified address must still lead to them alone.
+        // The verified address must still identify only its original owner.
         self.ledger.present_all(&self.probe())?;
-        vouched.claims.insert("groups".into(), json!([SUPPORT]));
+        identity.claims.insert("groups".into(), json!([SUPPORT]));
         ensure!(
-            self.probe().ask(LogInFromUpstream(vouched.clone())).is_err(),
+            self.probe().ask(LogInFromUpstream(identity.clone())).is_err(),
             "a user who left the allowed group signed in through an upstream provider"
         );
-        vouched.claims.insert("groups".into(), json!([STAFF]));
-        let again = self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in();
+        identity.claims.insert("groups".into(), json!([STAFF]));
+        let again = self.ask(LogInFromUpstream(identity.clone())).await?.signed_in();
         ensure!(
             again.is_some_and(|again| again.session.sub == first.sub),
             "two users were created for one upstream account"
         );
         ensure!(
-            !self.probe().may_help(&first.user, &self.name()),
+            !self.probe().may_create_link(&first.user, &self.name()),
             "a user is still in a group that the upstream provider removed them from"
         );
-        self.change_address_at_provider(&first.user, &mut vouched).await?;
+        self.change_address_at_provider(&first.user, &mut identity).await?;
         if let Some(browser) = self.sign_in().await? {
-            let tie = TieUpstream { who: vouched.clone(), session: browser.session };
+            let tie = LinkUpstream { who: identity.clone(), session: browser.session };
             ensure!(self.probe().ask(tie).is_err(), "{who} can link another user's upstream account");
         }
         self.ask(SetDisabled { name: first.user, disabled: true }).await?;
         ensure!(
-            self.probe().ask(LogInFromUpstream(vouched)).is_err(),
+            self.probe().ask(LogInFromUpstream(identity)).is_err(),
             "a disabled user signed in through an upstream provider"
         );
         Ok(())
@@ -200,51 +208,51 @@ impl Caller {
 
     /// The address of a user whom the provider created changes there, and then changes back. Each sign-in brings the
     /// current address, and permanently invalidates the links that were mailed to the previous one.
-    async fn change_address_at_provider(&mut self, user: &str, vouched: &mut Vouched) -> Result<()> {
+    async fn change_address_at_provider(&mut self, user: &str, identity: &mut ExternalIdentity) -> Result<()> {
         let [first, second] = [(); 2].map(|()| format!("{}@partner.example", self.probe().unique()));
         for address in [&first, &second] {
-            vouched.claims.insert("email".into(), json!(address));
-            self.ask(LogInFromUpstream(vouched.clone())).await?;
+            identity.claims.insert("email".into(), json!(address));
+            self.ask(LogInFromUpstream(identity.clone())).await?;
             self.ledger.present_just_ended(&self.probe())?;
             let like = MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
             let link = self.probe().ask(MakeMailedLink { like, address: address.clone() })?;
-            let link = value_of(&link.context("no link was created")?);
-            let number = self.hold(Credential::new(format!("a link emailed to {address}"), move |probe, _| {
+            let link = link_secret(&link.context("no link was created")?);
+            let number = self.track(Credential::new(format!("a link emailed to {address}"), move |probe, _| {
                 Ok(probe.ask(ReadLink { link: link.clone().into(), session: None }).is_ok())
             }))?;
-            self.ledger.end(Tie::Credential(number), "the email address has since changed at the provider");
+            self.ledger.end(Dependency::Credential(number), "the email address has since changed at the provider");
         }
-        vouched.claims.insert("email".into(), json!(first));
-        self.ask(LogInFromUpstream(vouched.clone())).await?;
+        identity.claims.insert("email".into(), json!(first));
+        self.ask(LogInFromUpstream(identity.clone())).await?;
         self.ledger.present_just_ended(&self.probe())
     }
 
-    /// The person links an account at the provider to their own. Signing in with it replaces the password, but not the
-    /// second factor, and does not change the person's address.
-    async fn tie(&mut self, mut vouched: Vouched) -> Result<()> {
+    /// The user links an upstream account. Signing in with it replaces the password but not the second factor, and
+    /// does not change the user's address.
+    async fn link_upstream(&mut self, mut identity: ExternalIdentity) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
         let who = self.who;
-        vouched.claims.clear();
-        vouched.claims.insert("preferred_username".into(), json!("newcomer"));
-        vouched.claims.insert("email".into(), json!(format!("{}@partner.example", self.probe().unique())));
+        identity.claims.clear();
+        identity.claims.insert("preferred_username".into(), json!("newcomer"));
+        identity.claims.insert("email".into(), json!(format!("{}@partner.example", self.probe().unique())));
         let groups =
             Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT).into_iter().chain([STAFF]));
-        vouched.claims.insert("groups".into(), json!(groups));
-        self.ask(TieUpstream { who: vouched.clone(), session: browser.session }).await?;
-        self.ask(LogInFromUpstream(vouched.clone())).await?;
+        identity.claims.insert("groups".into(), json!(groups));
+        self.ask(LinkUpstream { who: identity.clone(), session: browser.session }).await?;
+        self.ask(LogInFromUpstream(identity.clone())).await?;
         self.ledger.present_all(&self.probe())?;
         let credential = Credential::new(format!("{who}'s upstream account"), move |probe, ledger| {
-            match probe.ask(LogInFromUpstream(vouched.clone())) {
-                Ok(Passed::In(logged_in)) if logged_in.session.user == who.to_string() => {
-                    let has_factor = ledger.people.get(&who).is_some_and(|account| account.authenticator.is_some());
+            match probe.ask(LogInFromUpstream(identity.clone())) {
+                Ok(FirstFactorResult::In(logged_in)) if logged_in.session.user == who.to_string() => {
+                    let has_factor = ledger.users.get(&who).is_some_and(|account| account.authenticator.is_some());
                     ensure!(!has_factor, "the upstream sign-in started a session without the second factor");
                     Ok(true)
                 }
-                Ok(Passed::Half(_)) => Ok(true),
-                Ok(Passed::In(_)) | Err(_) => Ok(false),
+                Ok(FirstFactorResult::Half(_)) => Ok(true),
+                Ok(FirstFactorResult::In(_)) | Err(_) => Ok(false),
             }
         });
-        self.hold(credential.ends_with([Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+        self.track(credential.ends_with([Dependency::Account(who)]).needs(Precondition::Enabled(who))).map(drop)
     }
 
     pub async fn sign_in_by_directory(&mut self) -> Result<()> {
@@ -262,9 +270,9 @@ impl Caller {
                 "directory user {name} was able to sign in with {password:?}"
             );
         }
-        for answer in [Attested::Nobody, Attested::Silent] {
+        for answer in [DirectoryResponse::Nobody, DirectoryResponse::Silent] {
             let mut outside = |work| match work {
-                Work::AskDirectory(_) => Worked::Attested(answer.clone()),
+                Work::AskDirectory(_) => WorkResult::Attested(answer.clone()),
                 other => simulated::work(other),
             };
             ensure!(
@@ -275,7 +283,7 @@ impl Caller {
         let name = session.user.clone();
         let is_changed = probe.ask(ChangePassword { session, password: probe.unique().into() }).is_ok();
         ensure!(
-            !is_changed && !probe.may_help(testkit::USER, &name),
+            !is_changed && !probe.may_create_link(testkit::USER, &name),
             "a directory user's password can be changed locally"
         );
         self.ask(SetDisabled { name: name.clone(), disabled: true }).await?;

@@ -1,18 +1,20 @@
 //! The operation in which the directory changes while its users are signed in. A user who is removed or locked must
 //! lose access permanently, and an outage or a partial answer must sign no one out.
 
-use symbolon_core::admin::{CreateGiven, Given, new_client};
-use symbolon_core::ask::{Attested, Inquiry, Work};
-use symbolon_core::login::{DirectoryAccount, DirectoryBatch, LogIn, LoggedIn, OpenSession, Recheck, RecheckUser};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
+use symbolon_core::login::{
+    DirectoryAccount, DirectoryBatch, IssuedSession, LogIn, OpenSession, Recheck, RecheckUser,
+};
 use symbolon_core::oauth::{Authorize, NotifyApps};
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse, Work};
 
-use super::authorization::{parameters, returned};
+use super::authorization::{parameters, response_param};
 use super::codes::VERIFIER;
 use super::keys::claims_of;
 use super::providers::{DIRECTORY_PASSWORD, SUPPORT};
 use super::request::Request;
 use super::*;
-use crate::worlds::simulated;
+use crate::modes::simulated;
 
 /// The user whose directory account changes, and one whose account stays.
 const EMPLOYEE: &str = "employee";
@@ -40,25 +42,29 @@ pub enum DirectoryState {
 }
 
 impl DirectoryState {
-    pub fn attest(self, inquiry: &Inquiry) -> Attested {
+    pub fn attest(self, inquiry: &DirectoryQuery) -> DirectoryResponse {
         use DirectoryState::*;
-        let Attested::Person { subject, mut claims } = directory(inquiry) else { return Attested::Nobody };
+        let DirectoryResponse::Person { subject, mut claims } = directory(inquiry) else {
+            return DirectoryResponse::Nobody;
+        };
         match (self, subject.as_str()) {
-            (Unreachable, _) => return Attested::Silent,
+            (Unreachable, _) => return DirectoryResponse::Silent,
             (Empty, _) | (Partial, EMPLOYEE | COLLEAGUE) | (EmployeeLocked | EmployeeRemoved, EMPLOYEE) => {
-                return Attested::Nobody;
+                return DirectoryResponse::Nobody;
             }
             (EmployeeLeftGroup, EMPLOYEE) => claims["groups"] = json!([]),
             (_, name) if kerberos::USERS.contains(&name) => return kerberos::entry(name, self),
             _ => {}
         }
-        Attested::Person { subject, claims }
+        DirectoryResponse::Person { subject, claims }
     }
 
     /// The answer to a survey; `None` during an outage.
     pub fn answer_survey(self, subjects: &[String]) -> Option<DirectoryBatch> {
-        let account = |subject: &String| match self.attest(&Inquiry::Person { subject: subject.clone() }) {
-            Attested::Person { claims, .. } => Some((subject.clone(), DirectoryAccount::Active(Some(claims)))),
+        let account = |subject: &String| match self.attest(&DirectoryQuery::Person { subject: subject.clone() }) {
+            DirectoryResponse::Person { claims, .. } => {
+                Some((subject.clone(), DirectoryAccount::Active(Some(claims))))
+            }
             _ if self == DirectoryState::EmployeeLocked => Some((subject.clone(), DirectoryAccount::Locked)),
             _ => None,
         };
@@ -69,11 +75,13 @@ impl DirectoryState {
 }
 
 /// The directory's entry for a user of this operation. Both are in the group that maps to the help desk.
-pub(super) fn entry(name: &str) -> Attested {
+pub(super) fn entry(name: &str) -> DirectoryResponse {
     let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!([SUPPORT]))];
     match name {
-        EMPLOYEE | COLLEAGUE => Attested::Person { subject: name.to_owned(), claims: claims.into_iter().collect() },
-        _ => Attested::Nobody,
+        EMPLOYEE | COLLEAGUE => {
+            DirectoryResponse::Person { subject: name.to_owned(), claims: claims.into_iter().collect() }
+        }
+        _ => DirectoryResponse::Nobody,
     }
 }
 
@@ -88,12 +96,12 @@ struct Access {
 }
 
 impl Probe {
-    pub(super) fn opens(&self, cookie: &str) -> bool {
+    pub(super) fn accepts_cookie(&self, cookie: &str) -> bool {
         self.ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok()
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn leave_directory(&mut self) -> Result<()> {
         use DirectoryState::*;
         let app = self.add_intranet().await?;
@@ -107,7 +115,10 @@ impl Caller {
         if self.once_in(2) {
             self.recheck_with(EmployeeLeftGroup).await?;
             ensure!(!self.probe().grants(&access.refresh), "a user keeps a group that the directory no longer gives");
-            ensure!(self.probe().opens(&access.cookie), "a user was signed out for leaving a directory group");
+            ensure!(
+                self.probe().accepts_cookie(&access.cookie),
+                "a user was signed out for leaving a directory group"
+            );
             self.recheck_with(Normal).await?;
             self.ledger.present_all(&self.probe())?;
         }
@@ -120,7 +131,10 @@ impl Caller {
             self.remove_employee(&access).await?;
         }
         self.recheck_with(Normal).await?;
-        ensure!(self.probe().opens(&colleague), "a user was signed out although their directory account is active");
+        ensure!(
+            self.probe().accepts_cookie(&colleague),
+            "a user was signed out although their directory account is active"
+        );
         ensure!(self.probe().log_in(EMPLOYEE, DIRECTORY_PASSWORD).is_some(), "a restored user cannot sign in");
         Ok(())
     }
@@ -134,12 +148,12 @@ impl Caller {
             "redirect_uris": [REDIRECT_URI],
             "backchannel_logout_uri": "https://intranet.example/logout",
         });
-        let id = Some(format!("intranet-{}", self.ledger.errands));
-        let given = Given { id, rule: json!({ "for": [HELPERS] }), ..Given::default() };
-        Ok(self.ask(CreateGiven(new_client(&profile)?, given)).await?.id)
+        let id = Some(format!("intranet-{}", self.ledger.script_count));
+        let given = ClientOptions { id, rule: json!({ "for": [HELPERS] }), ..ClientOptions::default() };
+        Ok(self.ask(CreateClientWithOptions(new_client(&profile)?, given)).await?.id)
     }
 
-    pub(super) async fn sign_in_to_directory(&self, name: &str) -> Result<LoggedIn> {
+    pub(super) async fn sign_in_to_directory(&self, name: &str) -> Result<IssuedSession> {
         let passed =
             self.ask(LogIn { username: name.into(), password: DIRECTORY_PASSWORD.to_owned().into() }).await?;
         passed.signed_in().context("a second factor is required, but the user has none")
@@ -147,10 +161,11 @@ impl Caller {
 
     /// Signs the employee in to the app, and records the session and the refresh token in the ledger.
     async fn use_intranet(&mut self, app: &str) -> Result<Access> {
-        let LoggedIn { cookie, session } = self.sign_in_to_directory(EMPLOYEE).await?;
+        let IssuedSession { cookie, session } = self.sign_in_to_directory(EMPLOYEE).await?;
         let query = parameters(app, REDIRECT_URI, "openid").query();
-        let answer = self.replica.pose(Authorize::new(&query, Some(cookie.clone()))).await?;
-        let code = returned(&answer, "code").context("a directory user in a mapped group did not receive a code")?;
+        let answer = self.replica.request(Authorize::new(&query, Some(cookie.clone()))).await?;
+        let code =
+            response_param(&answer, "code").context("a directory user in a mapped group did not receive a code")?;
         let grant = |kind: &str| Request::default().with("client_id", app).with("grant_type", kind);
         let redeem = grant("authorization_code").with("code", code).with("code_verifier", VERIFIER);
         let reply = self.tokens(&redeem.with("redirect_uri", REDIRECT_URI)).await?;
@@ -159,8 +174,10 @@ impl Caller {
         let (cookie, refresh) = (cookie.to_string(), grant("refresh_token").with("refresh_token", refresh_token));
         let (shown, sent) = (cookie.clone(), refresh.clone());
         let credentials = [
-            self.hold(Credential::new("a directory user's session".into(), move |probe, _| Ok(probe.opens(&shown))))?,
-            self.hold(Credential::new("a directory user's refresh token".into(), move |probe, _| {
+            self.track(Credential::new("a directory user's session".into(), move |probe, _| {
+                Ok(probe.accepts_cookie(&shown))
+            }))?,
+            self.track(Credential::new("a directory user's refresh token".into(), move |probe, _| {
                 Ok(probe.grants(&sent))
             }))?,
         ];
@@ -170,7 +187,8 @@ impl Caller {
     async fn remove_employee(&mut self, access: &Access) -> Result<()> {
         self.recheck_with(self.one_of(&[DirectoryState::EmployeeLocked, DirectoryState::EmployeeRemoved])).await?;
         for number in access.credentials {
-            self.ledger.end(Tie::Credential(number), "the user was removed from the directory or locked there");
+            self.ledger
+                .end(Dependency::Credential(number), "the user was removed from the directory or locked there");
         }
         self.ledger.present_just_ended(&self.probe())?;
         let fits = |token: &Value| ["aud", "sub", "sid"].iter().all(|name| token[name] == access.id_token[name]);
@@ -222,8 +240,8 @@ impl Caller {
             recheck.receive(&view, self.replica.now().wall, state.answer_survey(&subjects));
         }
         for user in recheck.finish(0).users {
-            let answer = state.attest(&Inquiry::Person { subject: user.subject.clone() });
-            self.replica.pose(RecheckUser { user, answer }).await?;
+            let answer = state.attest(&DirectoryQuery::Person { subject: user.subject.clone() });
+            self.replica.request(RecheckUser { user, answer }).await?;
         }
         Ok(())
     }

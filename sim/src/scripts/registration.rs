@@ -1,19 +1,19 @@
-//! The errand of an app that registers itself (RFC 7591, RFC 7592), and claims more than it may have.
+//! The script in which an app registers itself (RFC 7591, RFC 7592) and requests excessive privileges.
 
-use symbolon_core::admin::{Manage, ManageRegistration, Register};
-use symbolon_core::oauth::{Allow, Authorization, Introspect};
+use symbolon_core::admin::{ManageRegistration, Register, RegistrationAction};
+use symbolon_core::oauth::{Authorization, GrantConsent, Introspect};
 
-use super::authorization::{parameters, returned};
+use super::authorization::{parameters, response_param};
 use super::keys::claims_of;
 use super::request::Request;
 use super::*;
 
-const BACK: &str = "https://guest.example/back";
+const REDIRECT_URI: &str = "https://guest.example/back";
 
-impl Caller {
+impl ScriptRunner {
     pub async fn register(&mut self) -> Result<()> {
         let mut document = json!({
-            "redirect_uris": [BACK],
+            "redirect_uris": [REDIRECT_URI],
             "subject_type": "pairwise",
             "grant_types": ["authorization_code", "client_credentials"],
             "scope": "openid groups payroll",
@@ -32,8 +32,8 @@ impl Caller {
                 "an app can be registered without a valid token"
             );
         }
-        let permit = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
-        let answer = self.register_app(&document, permit).await?;
+        let initial_token = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
+        let answer = self.register_app(&document, initial_token).await?;
         ensure!(answer["access_token_claims"] != true, "a self-registered app enabled access_token_claims");
         let [id, secret, token] = ["client_id", "client_secret", "registration_access_token"]
             .map(|name| answer[name].as_str().unwrap_or_default());
@@ -41,47 +41,48 @@ impl Caller {
             |id: &str, token: &str, wish| ManageRegistration { id: id.into(), token: token.to_owned().into(), wish };
         for (id, token) in [(id, secret), (id, ""), ("stranger", token)] {
             ensure!(
-                self.probe().ask(manage(id, token, Manage::Read)).is_err(),
+                self.probe().ask(manage(id, token, RegistrationAction::Read)).is_err(),
                 "an app can be managed with the wrong token"
             );
         }
         if self.once_in(2) {
             document["client_id"] = json!(id);
-            self.ask(manage(id, token, Manage::Replace(document))).await?;
+            self.ask(manage(id, token, RegistrationAction::Replace(document))).await?;
         }
         let (probe, guest) = (self.probe(), Request::default().with("client_id", id).with("client_secret", secret));
         ensure!(
             !probe.grants(&guest.with("grant_type", "client_credentials")),
             "a self-registered app received service tokens"
         );
-        let found = probe.ask(Introspect::new(guest.with("token", ordinary).sent(&probe)))?;
+        let found = probe.ask(Introspect::new(guest.with("token", ordinary).to_core(&probe)))?;
         ensure!(json!(found)["active"] == false, "a self-registered app can introspect other apps' tokens");
-        let access = self.visit_guest(&guest).await?;
-        self.ask(manage(id, token, Manage::Delete)).await?;
+        let access = self.authorize_registered_app(&guest).await?;
+        self.ask(manage(id, token, RegistrationAction::Delete)).await?;
         let found = access.and_then(|access| self.probe().introspect(&self.ledger, App::Auditor, &access));
         ensure!(found.is_none(), "a token is still valid after its app's registration was deleted");
         Ok(())
     }
 
-    /// The person authorizes the self-registered app, which must get only the scope `openid`. Returns the app's access
+    /// The user authorizes the self-registered app, which must receive only the `openid` scope. Returns its access
     /// token.
-    async fn visit_guest(&mut self, guest: &Request) -> Result<Option<String>> {
+    async fn authorize_registered_app(&mut self, guest: &Request) -> Result<Option<String>> {
         let Some(browser) = self.browser().await? else { return Ok(None) };
-        let request = parameters(&guest.form["client_id"], BACK, "openid groups payroll");
+        let request = parameters(&guest.form["client_id"], REDIRECT_URI, "openid groups payroll");
         let request = request.with("claims", json!({ "userinfo": { "groups": null } }));
         let Authorization::Consent(page) = self.probe().visit(&request.query(), &browser) else {
             bail!("a self-registered app does not require consent");
         };
-        let next = self.replica.pose(Allow { request: page.request, cookie: browser.cookie.clone() }).await?;
-        let code = next.and_then(|next| returned(&self.probe().visit(&next, &browser), "code"));
+        let next =
+            self.replica.request(GrantConsent { request: page.request, cookie: browser.cookie.clone() }).await?;
+        let code = next.and_then(|next| response_param(&self.probe().visit(&next, &browser), "code"));
         let redemption = guest
             .with("grant_type", "authorization_code")
             .with("code", code.context("the response contains no code")?);
-        let redemption = redemption.with("redirect_uri", BACK).with("code_verifier", codes::VERIFIER);
+        let redemption = redemption.with("redirect_uri", REDIRECT_URI).with("code_verifier", codes::VERIFIER);
         let token = self.tokens(&redemption).await?.access_token;
         let claims = self.probe().userinfo(&guest.with("token", &token)).context("userinfo rejects a new token")?;
-        let is_modest = claims_of(&token)["scope"] == "openid" && claims["groups"].is_null();
-        ensure!(is_modest, "a self-registered app received groups or service scopes");
+        let is_restricted = claims_of(&token)["scope"] == "openid" && claims["groups"].is_null();
+        ensure!(is_restricted, "a self-registered app received groups or service scopes");
         ensure!(self.ledger.subjects.keys().all(|sub| claims["sub"] != *sub), "two sectors share a pairwise sub");
         Ok(Some(token))
     }

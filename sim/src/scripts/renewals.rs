@@ -1,17 +1,19 @@
-//! Errands in which a person signs in where a session already exists. One sign-out must end everything that the
-//! browser ever had.
+//! Scripts in which a user signs in from a browser that already has a session. One sign-out must revoke all of that
+//! browser's credentials.
 
 use symbolon_core::admin::EndSession;
-use symbolon_core::login::{KeepInBrowser, LogIn, LoggedIn, Passed, RenewSession, Renewed};
+use symbolon_core::login::{
+    FirstFactorResult, IssueBrowserSession, IssuedSession, LogIn, RenewSession, RenewedSession,
+};
 
 use super::ledger::MARGIN_S;
-use super::sessions::{SESSION_S, STAYING_S, SignedIn};
+use super::sessions::{BrowserSession, PERSISTENT_SESSION_S, SESSION_S};
 use super::*;
 
 /// No cookie of a session is valid for longer than this after its first sign-in.
 const MAX_AGE_S: u64 = 60 * DAY_S;
 
-impl Caller {
+impl ScriptRunner {
     /// Signs in again in the person's own browser, or in one in which the other person is signed in.
     pub async fn sign_in_again(&mut self) -> Result<()> {
         let former = match self.open_session(self.who.other()).filter(|_| self.once_in(2)) {
@@ -25,8 +27,8 @@ impl Caller {
         self.sign_in_over(&former, self.once_in(2)).await.map(drop)
     }
 
-    /// The person signs out at a peer, and signs in again with "Stay signed in" at this node, which is partitioned
-    /// from it. Later errands verify that the second cookie stays invalid after the first one has expired.
+    /// The user signs out on a peer, then signs in with "Stay signed in" on this node, which is partitioned from it.
+    /// Later scripts verify that the second cookie stays invalid after the first expires.
     pub async fn sign_out_during_sign_in(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return Ok(());
@@ -34,7 +36,7 @@ impl Caller {
         let Some(former) = self.sign_in().await? else { return Ok(()) };
         self.replica.await_agreement().await;
         self.replica.isolate();
-        self.replica.pose_at_peer(EndSession { sid: former.session.sid, expires: Some(former.session.expires) });
+        self.replica.spawn_at_peer(EndSession { sid: former.session.sid, expires: Some(former.session.expires) });
         self.sign_in_over(&former, true).await?;
         self.replica.rejoin().await;
         self.ledger.end_session(&former, "the user signed out on the other side of a partition");
@@ -42,7 +44,7 @@ impl Caller {
     }
 
     /// Signs in with all factors in a browser that has this valid cookie. `None` if the person cannot sign in.
-    pub async fn sign_in_over(&mut self, former: &SignedIn, stays: bool) -> Result<Option<SignedIn>> {
+    pub async fn sign_in_over(&mut self, former: &BrowserSession, stays: bool) -> Result<Option<BrowserSession>> {
         if self.account().is_disabled {
             return Ok(None);
         }
@@ -52,14 +54,14 @@ impl Caller {
             None => self.ask(question).await?,
         };
         let (logged_in, factors) = match passed {
-            Passed::In(logged_in) => (Some(logged_in), 1),
-            Passed::Half(ticket) => (self.show_second_factor(ticket.0).await?, 2),
+            FirstFactorResult::In(logged_in) => (Some(logged_in), 1),
+            FirstFactorResult::Half(ticket) => (self.submit_second_factor(ticket.0).await?, 2),
         };
         let Some(mut logged_in) = logged_in else { return Ok(None) };
         if self.replica.http().is_none() {
             logged_in = self.complete_at_replica(logged_in, former, stays).await?;
         }
-        let (who, now_s, lifetime_s) = (self.who, self.now_s(), if stays { STAYING_S } else { SESSION_S });
+        let (who, now_s, lifetime_s) = (self.who, self.now_s(), if stays { PERSISTENT_SESSION_S } else { SESSION_S });
         let limit_s = self.ledger.cookies_of(former)[0].since_s + MAX_AGE_S;
         let is_continued = logged_in.session.sid == former.session.sid;
         if former.who != who {
@@ -72,7 +74,7 @@ impl Caller {
                 "{who} signed in again, but the session was not continued"
             );
         }
-        let renewed = self.hold_cookie(logged_in, factors, now_s, lifetime_s)?;
+        let renewed = self.track_cookie(logged_in, factors, now_s, lifetime_s)?;
         if !is_continued {
             self.ledger.end_session(former, "another sign-in replaced its session");
             self.expect_logout_tokens(former).await?;
@@ -81,9 +83,14 @@ impl Caller {
     }
 
     /// Sends a bare replica the requests that follow the last factor.
-    async fn complete_at_replica(&self, opened: LoggedIn, former: &SignedIn, stays: bool) -> Result<LoggedIn> {
-        let session = self.ask(KeepInBrowser { session: opened.session, stays }).await?.session;
-        let Renewed { logged_in, replaced } =
+    async fn complete_at_replica(
+        &self,
+        opened: IssuedSession,
+        former: &BrowserSession,
+        stays: bool,
+    ) -> Result<IssuedSession> {
+        let session = self.ask(IssueBrowserSession { session: opened.session, stays }).await?.session;
+        let RenewedSession { logged_in, replaced } =
             self.ask(RenewSession { session, former: former.cookie.clone() }).await?;
         if let Some(replaced) = replaced {
             self.ask(EndSession { sid: replaced.sid, expires: Some(replaced.expires) }).await?;

@@ -1,15 +1,15 @@
-//! Requests of apps to the OAuth endpoints, as values from which an errand can derive flawed copies.
+//! OAuth requests as values, from which scripts derive invalid variants.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use symbolon_core::oauth::{
-    ClientCertificate, Form, Introspect, IssueToken, KeyProof, Presentation, UserInfo, UserInfoReply,
+    ClientCertificate, ClientRequest, DpopProof, Form, Introspect, IssueToken, UserInfo, UserInfoReply,
 };
 
-use super::keys::{Jwt, OWN, THIEF, certificate, sha256};
+use super::keys::{ATTACKER_KEY, HONEST_KEY, Jwt, certificate, sha256};
 use super::*;
-use crate::worlds::client::api::basic;
+use crate::modes::client::api::basic;
 
 pub(super) const KIOSK_HOST: &str = "kiosk.example";
 static KIOSK: LazyLock<Option<Arc<ClientCertificate>>> = LazyLock::new(|| certificate(KIOSK_HOST, 2040, true));
@@ -25,11 +25,11 @@ pub(super) struct Request {
 
 impl Request {
     /// A request to this path in which the app authenticates by its registered method, with its latest secret.
-    pub fn by(probe: &Probe, ledger: &Ledger, app: App, path: &str) -> Request {
+    pub fn from_app(probe: &Probe, ledger: &Ledger, app: App, path: &str) -> Request {
         let id = app.to_string();
         let request = Request {
             assertion: (app == App::Bank).then(|| Jwt::new(probe, &id, &id)),
-            proof: app.uses_dpop().then(|| OWN.proof(probe, path)),
+            proof: app.uses_dpop().then(|| HONEST_KEY.proof(probe, path)),
             certificate: KIOSK.clone().filter(|_| app == App::Kiosk),
             form: [("client_id", id)].into(),
             authorization: None,
@@ -42,12 +42,12 @@ impl Request {
 
     /// A request to the token endpoint.
     pub fn grant(probe: &Probe, ledger: &Ledger, app: App, grant_type: &str) -> Request {
-        Request::by(probe, ledger, app, "/token").with("grant_type", grant_type)
+        Request::from_app(probe, ledger, app, "/token").with("grant_type", grant_type)
     }
 
     /// The request of an app to the userinfo endpoint.
-    pub fn bearing(probe: &Probe, ledger: &Ledger, app: App, token: &str) -> Request {
-        let request = Request::by(probe, ledger, app, "/userinfo").with("token", token);
+    pub fn userinfo(probe: &Probe, ledger: &Ledger, app: App, token: &str) -> Request {
+        let request = Request::from_app(probe, ledger, app, "/userinfo").with("token", token);
         Request { proof: request.proof.map(|proof| proof.with("ath", sha256(token))), ..request }
     }
 
@@ -70,42 +70,42 @@ impl Request {
         other
     }
 
-    pub fn proving(&self, proof: Option<Jwt>) -> Request {
+    pub fn with_proof(&self, proof: Option<Jwt>) -> Request {
         Request { proof, ..self.clone() }
     }
 
     /// The same request, with a well-formed DPoP proof that is signed by a thief's key.
-    pub fn by_key_of_thief(&self, probe: &Probe) -> Request {
-        let stolen = |own: &Jwt| Jwt { claims: own.claims.clone(), ..THIEF.proof(probe, "") };
-        self.proving(self.proof.as_ref().map(stolen))
+    pub fn with_attacker_key(&self, probe: &Probe) -> Request {
+        let stolen = |own: &Jwt| Jwt { claims: own.claims.clone(), ..ATTACKER_KEY.proof(probe, "") };
+        self.with_proof(self.proof.as_ref().map(stolen))
     }
 
     /// Copies of this request with flawed client authentication or a flawed DPoP proof, each with a description of its
     /// flaw.
-    pub fn unproven(&self, probe: &Probe, app: App) -> Vec<(String, Request)> {
+    pub fn invalid_auth_variants(&self, probe: &Probe, app: App) -> Vec<(String, Request)> {
         let mut all = Vec::new();
         if !app.is_public() {
             let bare = Request { form: self.without("client_secret").form, ..Request::default() };
-            let bare = bare.proving(self.proof.clone());
+            let bare = bare.with_proof(self.proof.clone());
             all.push(("with an incorrect secret".into(), bare.with_secret(app, "a guess")));
             all.push(("with an empty secret".into(), bare.with_secret(app, "")));
             all.push(("with only the client ID".into(), bare));
         }
-        for (flaw, jwt) in self.assertion.iter().flat_map(|assertion| assertion.flawed(probe)) {
-            all.push((format!("with an assertion {flaw}"), Request { assertion: Some(jwt), ..self.clone() }));
+        for (defect, jwt) in self.assertion.iter().flat_map(|assertion| assertion.invalid_variants(probe)) {
+            all.push((format!("with an assertion {defect}"), Request { assertion: Some(jwt), ..self.clone() }));
         }
-        for (flaw, jwt) in self.proof.iter().flat_map(|proof| proof.flawed_proofs(probe)) {
-            all.push((format!("with a DPoP proof {flaw}"), self.proving(Some(jwt))));
+        for (defect, jwt) in self.proof.iter().flat_map(|proof| proof.invalid_proofs(probe)) {
+            all.push((format!("with a DPoP proof {defect}"), self.with_proof(Some(jwt))));
         }
-        all.extend(self.proof.as_ref().map(|_| ("without a DPoP proof".into(), self.proving(None))));
+        all.extend(self.proof.as_ref().map(|_| ("without a DPoP proof".into(), self.with_proof(None))));
         if self.certificate.is_some() {
-            let flawed = [
+            let invalid = [
                 ("for another host", certificate(&format!("evil.{KIOSK_HOST}"), 2040, true)),
                 ("that has expired", certificate(KIOSK_HOST, 2020, true)),
                 ("from an unknown CA", certificate(KIOSK_HOST, 2040, false)),
             ];
-            for (flaw, certificate) in flawed {
-                all.push((format!("with a certificate {flaw}"), Request { certificate, ..self.clone() }));
+            for (defect, certificate) in invalid {
+                all.push((format!("with a certificate {defect}"), Request { certificate, ..self.clone() }));
             }
         }
         all
@@ -116,16 +116,16 @@ impl Request {
     }
 
     /// The request as a node reads it. Its JWTs get new ids, so that it is never refused as a replay.
-    pub fn sent(&self, probe: &Probe) -> Presentation {
-        self.sent_as(&probe.unique(), &probe.unique())
+    pub fn to_core(&self, probe: &Probe) -> ClientRequest {
+        self.to_core_with_ids(&probe.unique(), &probe.unique())
     }
 
     /// The request as a node reads it, with these values of `jti`.
-    pub fn sent_as(&self, assertion_id: &str, proof_id: &str) -> Presentation {
+    pub fn to_core_with_ids(&self, assertion_id: &str, proof_id: &str) -> ClientRequest {
         let form = Form::parse(self.body(assertion_id).as_bytes()).expect("errands send forms");
-        let presentation = Presentation::new(self.authorization.as_deref(), form);
+        let presentation = ClientRequest::new(self.authorization.as_deref(), form);
         presentation
-            .with_proof(self.signed_proof(proof_id).map(KeyProof::new))
+            .with_proof(self.signed_proof(proof_id).map(DpopProof::new))
             .with_certificate(self.certificate.clone())
     }
 
@@ -148,31 +148,31 @@ impl Request {
 
 impl Probe {
     pub(super) fn grants(&self, request: &Request) -> bool {
-        self.ask(IssueToken(request.sent(self))).is_ok()
+        self.ask(IssueToken(request.to_core(self))).is_ok()
     }
 
-    /// Demands that none of these token requests is granted.
-    pub(super) fn grants_none<F: AsRef<str>>(
+    /// Fails if any of these token requests is granted.
+    pub(super) fn expect_rejected<F: AsRef<str>>(
         &self,
         what: &str,
         all: impl IntoIterator<Item = (F, Request)>,
     ) -> Result<()> {
-        for (flaw, request) in all {
-            ensure!(!self.grants(&request), "tokens were issued for {what} {}", flaw.as_ref());
+        for (defect, request) in all {
+            ensure!(!self.grants(&request), "tokens were issued for {what} {}", defect.as_ref());
         }
         Ok(())
     }
 
     /// The answer of the introspection endpoint, if the token is active.
     pub fn introspect(&self, ledger: &Ledger, by: App, token: &str) -> Option<Value> {
-        let request = Request::by(self, ledger, by, "/introspect").with("token", token);
-        Some(json!(self.ask(Introspect::new(request.sent(self))).ok()?)).filter(|answer| answer["active"] == true)
+        let request = Request::from_app(self, ledger, by, "/introspect").with("token", token);
+        Some(json!(self.ask(Introspect::new(request.to_core(self))).ok()?)).filter(|answer| answer["active"] == true)
     }
 
     pub(super) fn userinfo(&self, request: &Request) -> Option<Value> {
         let token = request.form["token"].clone();
         let question = match &request.proof {
-            Some(proof) => UserInfo::by_dpop(token, "POST", Some(KeyProof::new(proof.signed()))),
+            Some(proof) => UserInfo::by_dpop(token, "POST", Some(DpopProof::new(proof.signed()))),
             None => UserInfo::new(token),
         };
         Some(match self.ask(question.with_certificate(request.certificate.clone())).ok()? {

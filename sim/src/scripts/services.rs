@@ -1,11 +1,11 @@
-//! Errands of services: client credentials, token exchange (RFC 8693), and tokens of other issuers (RFC 7523).
+//! Scripts for services: client credentials, token exchange (RFC 8693) and external tokens (RFC 7523).
 
-use symbolon_core::admin::{EditClient, RemovePlain};
+use symbolon_core::admin::{EditClient, RemoveItem};
 use symbolon_core::oauth::IssueToken;
 
 use super::apps::{FILES, STOCK, collection};
-use super::grants::{Terms, scopes_in};
-use super::keys::{Jwt, OWN, altered, claims_of};
+use super::grants::{GrantTerms, scopes_in};
+use super::keys::{HONEST_KEY, Jwt, claims_of, tamper};
 use super::request::Request;
 use super::*;
 
@@ -13,58 +13,58 @@ pub(super) const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchan
 pub(super) const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 
-fn exchanging(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
+fn exchange_request(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
     Request::grant(probe, ledger, by, EXCHANGE).with("subject_token", token).with("subject_token_type", ACCESS_TOKEN)
 }
 
 /// A credential for this token, which counts as accepted if introspection reports the token as active.
-fn introspected(what: String, token: String) -> Credential {
+fn token_credential(what: String, token: String) -> Credential {
     Credential::new(what, move |probe, ledger| Ok(probe.introspect(ledger, App::Auditor, &token).is_some()))
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn service_token(&mut self) -> Result<()> {
         let (app, probe) = (self.app, self.probe());
-        let right = Request::grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
+        let valid = Request::grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
         if app.is_public() {
-            return probe.grants_none("client_credentials", [("requested by a public client", right)]);
+            return probe.expect_rejected("client_credentials", [("requested by a public client", valid)]);
         }
-        let flawed = [
-            ("with a scope that the client does not have", right.with("scope", "read payroll")),
-            ("with an unregistered resource", right.with("resource", "https://evil.example")),
+        let invalid = [
+            ("with a scope that the client does not have", valid.with("scope", "read payroll")),
+            ("with an unregistered resource", valid.with("resource", "https://evil.example")),
         ];
-        probe.grants_none("client_credentials", flawed)?;
-        probe.grants_none("client_credentials", right.unproven(&probe, app))?;
-        let token = self.tokens(&right).await?.access_token;
+        probe.expect_rejected("client_credentials", invalid)?;
+        probe.expect_rejected("client_credentials", valid.invalid_auth_variants(&probe, app))?;
+        let token = self.tokens(&valid).await?.access_token;
         ensure!(claims_of(&token)["scope"] == "read", "{app} received scopes other than those it requested");
         ensure!(
-            probe.userinfo(&Request::bearing(&probe, &self.ledger, app, &token)).is_none(),
+            probe.userinfo(&Request::userinfo(&probe, &self.ledger, app, &token)).is_none(),
             "userinfo accepts a service token issued to {app}"
         );
-        let credential = introspected(format!("a token issued to {app}"), token.clone());
-        let credential = credential.ends_with([Tie::Everything, Tie::App(app)]);
-        let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
+        let credential = token_credential(format!("a token issued to {app}"), token.clone());
+        let credential = credential.ends_with([Dependency::Everything, Dependency::App(app)]);
+        let number = self.track(credential.until(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
-            self.revoke_token(&token, Tie::Credential(number)).await
+            self.revoke_token(&token, Dependency::Credential(number)).await
         } else {
-            self.take_away(&right).await
+            self.withdraw_permission(&valid).await
         }
     }
 
     /// Temporarily takes the scope `read` or its grant types away from the app, and checks that the app gets no token
     /// with that scope meanwhile.
-    async fn take_away(&mut self, request: &Request) -> Result<()> {
+    async fn withdraw_permission(&mut self, request: &Request) -> Result<()> {
         let app = self.app;
         let grant = self.grant().await?;
         let edit = |profile| EditClient { id: app.to_string(), profile };
         match self.below(3) {
             0 => drop(self.ask(edit(json!({ "scope": "write" }))).await?),
             1 => drop(self.ask(edit(json!({ "grant_types": ["authorization_code"] }))).await?),
-            _ => self.ask(RemovePlain { kind: collection("scopes"), id: "read".into() }).await?,
+            _ => self.ask(RemoveItem { kind: collection("scopes"), id: "read".into() }).await?,
         }
         let probe = self.probe();
-        for request in grant.map(|grant| grant.refreshing(&probe, &self.ledger)).iter().chain([request]) {
-            let claims = probe.ask(IssueToken(request.sent(&probe))).map(|issued| json!(issued.sign()));
+        for request in grant.map(|grant| grant.refresh_request(&probe, &self.ledger)).iter().chain([request]) {
+            let claims = probe.ask(IssueToken(request.to_core(&probe))).map(|issued| json!(issued.sign()));
             ensure!(
                 !claims.is_ok_and(|claims| scopes_in(&claims).contains("read")),
                 "{app} received a scope that it is no longer allowed to request"
@@ -77,10 +77,10 @@ impl Caller {
     pub async fn exchange(&mut self) -> Result<()> {
         let Some(grant) = self.grant().await?.filter(|_| self.app != App::Stock) else { return Ok(()) };
         let (who, app, probe, (number, token)) = (self.who, self.app, self.probe(), grant.access);
-        if !self.is_good(number) {
+        if !self.is_valid(number) {
             return Ok(());
         }
-        let (first, held) = (claims_of(&token), token.clone());
+        let (first, tracked) = (claims_of(&token), token.clone());
         let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
         let factors = grant.terms.browser.factors;
         let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
@@ -88,33 +88,40 @@ impl Caller {
             !is_active || self.may_use(App::Orders, factors),
             "introspection reports {who}'s token as active to a service that the user cannot access"
         );
-        let way = Credential::new(format!("the exchange of {who}'s token for {app}"), move |probe, ledger| {
-            Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
+        let exchange = Credential::new(format!("the exchange of {who}'s token for {app}"), move |probe, ledger| {
+            Ok(probe.grants(&exchange_request(probe, ledger, App::Orders, &tracked)))
         });
         let bind = |credential: Credential| {
-            let credential = credential.at(who, app, factors).ends_with([Tie::Grant(grant.code)]);
-            credential.needs(Gate::MayUse(who, App::Orders, factors)).needs(Gate::MayUse(who, App::Stock, factors))
+            let credential = credential.for_app(who, app, factors).ends_with([Dependency::Grant(grant.code)]);
+            credential.needs(Precondition::MayUse(who, App::Orders, factors)).needs(Precondition::MayUse(
+                who,
+                App::Stock,
+                factors,
+            ))
         };
-        let way = self.hold(bind(way).ends_with([Tie::Credential(number)]).until(expires_s))?;
-        if !self.is_good(way) {
+        let exchange = self.track(bind(exchange).ends_with([Dependency::Credential(number)]).until(expires_s))?;
+        if !self.is_valid(exchange) {
             return Ok(());
         }
-        let right = exchanging(&probe, &self.ledger, App::Orders, &token);
-        let mut flawed = vec![
-            ("presented by a service outside its audience", exchanging(&probe, &self.ledger, App::Stranger, &token)),
-            ("with an audience that the rule does not allow", right.with("audience", FILES)),
-            ("with a scope that the rule does not allow", right.with("scope", "read write")),
+        let valid = exchange_request(&probe, &self.ledger, App::Orders, &token);
+        let mut invalid = vec![
+            (
+                "presented by a service outside its audience",
+                exchange_request(&probe, &self.ledger, App::Stranger, &token),
+            ),
+            ("with an audience that the rule does not allow", valid.with("audience", FILES)),
+            ("with a scope that the rule does not allow", valid.with("scope", "read write")),
             (
                 "with a forged actor token",
-                right.with("actor_token", altered(&token)).with("actor_token_type", ACCESS_TOKEN),
+                valid.with("actor_token", tamper(&token)).with("actor_token_type", ACCESS_TOKEN),
             ),
         ];
-        flawed.extend(
+        invalid.extend(
             (!grant.terms.scopes.contains(&"email"))
-                .then(|| ("with additional claims", right.with("scope", "email"))),
+                .then(|| ("with additional claims", valid.with("scope", "email"))),
         );
-        probe.grants_none("a token exchange", flawed)?;
-        let next = self.tokens(&right).await?.access_token;
+        probe.expect_rejected("a token exchange", invalid)?;
+        let next = self.tokens(&valid).await?.access_token;
         let claims = claims_of(&next);
         ensure!(
             claims["sub"] == first["sub"] && claims["aud"] == STOCK,
@@ -125,33 +132,38 @@ impl Caller {
             "a token exchange returns the wrong scopes"
         );
         let scopes = grant.terms.scopes.iter().copied().filter(|scope| *scope == "email").collect();
-        let terms = Terms { app: App::Orders, scopes, ..grant.terms.clone() };
+        let terms = GrantTerms { app: App::Orders, scopes, ..grant.terms.clone() };
         terms.check_access_claims(&self.ledger, &claims).context("the exchanged token")?;
-        let credential = bind(introspected(format!("{who}'s exchanged token"), next)).at(who, App::Orders, factors);
-        self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
+        let credential =
+            bind(token_credential(format!("{who}'s exchanged token"), next)).for_app(who, App::Orders, factors);
+        self.track(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
-    pub async fn outside_token(&mut self) -> Result<()> {
+    pub async fn external_token(&mut self) -> Result<()> {
         let issuer = "https://builds.example";
         let subjects = json!({ "main": App::Orders, "release/*": App::Orders });
-        self.put("trusted_issuers", "builds", json!({ "issuer": issuer, "jwks": OWN.jwks(), "subjects": subjects }))
-            .await?;
+        self.put(
+            "trusted_issuers",
+            "builds",
+            json!({ "issuer": issuer, "jwks": HONEST_KEY.jwks(), "subjects": subjects }),
+        )
+        .await?;
         let probe = self.probe();
-        let right = Jwt::new(&probe, issuer, self.one_of(&["main", "release/1"]));
+        let valid = Jwt::new(&probe, issuer, self.one_of(&["main", "release/1"]));
         let request =
             |by, jwt: &Jwt| Request::grant(&probe, &self.ledger, by, JWT_BEARER).with("assertion", jwt.signed());
-        let strangers =
-            ["main2", "pre-release/1", ""].map(|subject| ("with an unknown subject", right.with("sub", subject)));
-        for (flaw, jwt) in right.flawed(&probe).into_iter().chain(strangers) {
-            ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens were issued for an external token {flaw}");
+        let unknown =
+            ["main2", "pre-release/1", ""].map(|subject| ("with an unknown subject", valid.with("sub", subject)));
+        for (defect, jwt) in valid.invalid_variants(&probe).into_iter().chain(unknown) {
+            ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens were issued for an external token {defect}");
         }
-        ensure!(!probe.grants(&request(App::Stranger, &right)), "an external token is accepted for another client");
-        let found = probe.introspect(&self.ledger, App::Auditor, &right.signed());
+        ensure!(!probe.grants(&request(App::Stranger, &valid)), "an external token is accepted for another client");
+        let found = probe.introspect(&self.ledger, App::Auditor, &valid.signed());
         ensure!(found.is_none(), "an external token can be introspected, although that option is not enabled");
-        self.tokens(&request(App::Orders, &right)).await?;
-        self.ask(RemovePlain { kind: collection("trusted_issuers"), id: "builds".into() }).await?;
-        ensure!(!self.probe().grants(&request(App::Orders, &right)), "an issuer that was removed is still trusted");
+        self.tokens(&request(App::Orders, &valid)).await?;
+        self.ask(RemoveItem { kind: collection("trusted_issuers"), id: "builds".into() }).await?;
+        ensure!(!self.probe().grants(&request(App::Orders, &valid)), "an issuer that was removed is still trusted");
         Ok(())
     }
 }

@@ -1,27 +1,26 @@
-//! The way in which an errand's real requests reach a node: as questions to a bare replica in core mode, and over HTTP
-//! in turmoil mode.
+//! Delivers a script's requests: directly to a replica in core mode, and over HTTP in turmoil mode.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use symbolon_core::admin::Register;
-use symbolon_core::ask::Question;
 use symbolon_core::oauth::{Authorization, Authorize, AuthorizeDevice, IssueToken, Revoke, TokenReply};
+use symbolon_core::request::Question;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
 use super::http::{Browsers, HttpNode};
 use super::request::Request;
-use super::sessions::SignedIn;
+use super::sessions::BrowserSession;
 use super::*;
-use crate::worlds::core_mode::Asker;
-use crate::worlds::turmoil_mode::{Gateway, PeerLinks};
+use crate::modes::core_mode::ReplicaClient;
+use crate::modes::turmoil_mode::{Gateway, PeerLinks};
 
-/// An errand's connection to its node.
+/// A script's connection to its node.
 #[derive(Clone)]
 pub enum Transport {
-    Core(Asker),
+    Core(ReplicaClient),
     Http(HttpNode),
 }
 
@@ -38,26 +37,26 @@ impl Transport {
     }
 
     /// Sends the request that corresponds to a question, and waits for the answer.
-    pub(super) async fn pose<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+    pub(super) async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
         match self {
-            Transport::Core(asker) => asker.pose(question).await,
-            Transport::Http(node) => node.pose(question).await,
+            Transport::Core(asker) => asker.request(question).await,
+            Transport::Http(node) => node.request(question).await,
         }
     }
 
     /// Sends a request together with the next one, and ignores its answer.
-    pub(super) fn pose_beside(&self, question: impl Question) {
+    pub(super) fn spawn_request(&self, question: impl Question) {
         match self {
-            Transport::Core(asker) => asker.pose_beside(question),
-            Transport::Http(node) => node.pose_beside(question),
+            Transport::Core(asker) => asker.spawn_request(question),
+            Transport::Http(node) => node.spawn_request(question),
         }
     }
 
     /// Sends a request to another node, concurrently with the next request to this node, and ignores its answer.
-    pub(super) fn pose_at_peer(&self, question: impl Question) {
+    pub(super) fn spawn_at_peer(&self, question: impl Question) {
         match self {
-            Transport::Core(asker) => asker.pose_at_peer(question),
-            Transport::Http(node) => node.pose_at_peer(question),
+            Transport::Core(asker) => asker.spawn_at_peer(question),
+            Transport::Http(node) => node.spawn_at_peer(question),
         }
     }
 
@@ -108,7 +107,7 @@ impl Transport {
 }
 
 /// Requests whose questions hide their contents, so that no HTTP request can be derived from them.
-impl Caller {
+impl ScriptRunner {
     /// The HTTP interface for an app's request. Turmoil mode has no TLS, so a request with a client certificate goes
     /// to the node's driver instead.
     fn http_for(&self, request: &Request) -> Option<&HttpNode> {
@@ -118,7 +117,7 @@ impl Caller {
     pub async fn tokens(&self, request: &Request) -> Result<TokenReply> {
         match self.http_for(request) {
             Some(node) => node.tokens(request).await,
-            None => Ok(self.ask(IssueToken(request.sent(&self.probe()))).await?.sign()),
+            None => Ok(self.ask(IssueToken(request.to_core(&self.probe()))).await?.sign()),
         }
     }
 
@@ -127,7 +126,7 @@ impl Caller {
         if let Some(node) = self.http_for(request) {
             return Ok(node.post_as_app("/token", request).await?.status);
         }
-        let answer = self.replica.pose(IssueToken(request.sent(&self.probe()))).await?;
+        let answer = self.replica.request(IssueToken(request.to_core(&self.probe()))).await?;
         Ok(answer.map_or_else(|refusal| refusal.status, |_| 200))
     }
 
@@ -138,9 +137,9 @@ impl Caller {
         }
         let probe = self.probe();
         if is_doubled {
-            self.replica.pose_beside(Revoke::new(request.sent(&probe)));
+            self.replica.spawn_request(Revoke::new(request.to_core(&probe)));
         }
-        Ok(self.replica.pose(Revoke::new(request.sent(&probe))).await?.is_ok())
+        Ok(self.replica.request(Revoke::new(request.to_core(&probe))).await?.is_ok())
     }
 
     /// Starts a device authorization, and returns the device code and the user code.
@@ -149,17 +148,17 @@ impl Caller {
             let begun = node.post_as_app("/device_authorization", request).await?.json()?;
             return Ok((http::text_in(&begun, "device_code")?, http::text_in(&begun, "user_code")?));
         }
-        let presentation = request.sent(&self.probe());
+        let presentation = request.to_core(&self.probe());
         let begun = self.ask(AuthorizeDevice { presentation, address: devices::ADDRESS.into() }).await?;
         Ok((begun.device_code, begun.user_code))
     }
 
     /// Opens the authorization endpoint in a browser with this session, or without any.
-    pub async fn open_authorization(&self, query: &str, browser: Option<&SignedIn>) -> Result<Authorization> {
+    pub async fn open_authorization(&self, query: &str, browser: Option<&BrowserSession>) -> Result<Authorization> {
         let cookie = browser.map(|browser| browser.cookie.clone());
         match self.replica.http() {
             Some(node) => node.authorize(query, cookie).await,
-            None => self.replica.pose(Authorize::new(query, cookie)).await,
+            None => self.replica.request(Authorize::new(query, cookie)).await,
         }
     }
 

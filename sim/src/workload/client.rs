@@ -11,9 +11,9 @@ use hyper::Method;
 use symbolon_core::admin::{ApiTokenFault, InvitationFault};
 use symbolon_core::apps::forward_auth::CheckResult;
 use symbolon_core::apps::ldap::{BindFault, LdapResult};
-use symbolon_core::ask::{Question, Refusal};
 use symbolon_core::login::*;
 use symbolon_core::oauth::{BearerError, DeviceFault, OAuthError};
+use symbolon_core::request::{Question, Refusal};
 use symbolon_core::state::View;
 use symbolon_core::testkit::ISSUER;
 use symbolon_core::time::Now;
@@ -21,25 +21,25 @@ use symbolon_core::time::Now;
 use super::credential::{Condition, Credential, CredentialType};
 use super::model::{Reason, Verdict};
 use super::{APPS, CALLERS, USERS, Workload};
+use crate::modes::client::http::HttpRequest;
+use crate::modes::core_mode::ReplicaClient;
+use crate::modes::core_mode::crypto::{SeededRandom, crypto};
+use crate::modes::turmoil_mode::Gateway;
 use crate::plan::KeyedRng;
-use crate::plan::verb::{Describe, Perform};
+use crate::plan::action::{ActionDefinition, Perform};
 use crate::scripts::caller::Probe;
 use crate::scripts::http::page::Page;
 use crate::scripts::http::responses;
-use crate::worlds::client::http::HttpRequest;
-use crate::worlds::core_mode::Asker;
-use crate::worlds::core_mode::crypto::{Source, crypto};
-use crate::worlds::turmoil_mode::Gateway;
 
 /// Some pages wait 10 seconds for a peer.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(super) type Outcome<T = ()> = Result<T, Stop>;
-pub(super) type Pending<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
+pub(super) type Outcome<T = ()> = Result<T, OperationError>;
+pub(super) type OperationFuture<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
 
 /// The reason why a request or an operation did not succeed.
 #[derive(Clone, Debug)]
-pub(super) enum Stop {
+pub(super) enum OperationError {
     Refused(String),
     /// 503, or its equivalent.
     Unavailable(String),
@@ -54,7 +54,7 @@ pub(super) enum Stop {
 
 #[derive(Clone)]
 pub(crate) enum Connection {
-    Core(Asker),
+    Core(ReplicaClient),
     Http(Gateway),
     Probe(Probe),
 }
@@ -77,15 +77,15 @@ pub(super) struct Client {
 
 /// An error of the core, which the node would turn into a refusal or a 503.
 pub(super) trait Fault {
-    fn stop(&self) -> Stop;
+    fn stop(&self) -> OperationError;
 }
 
 macro_rules! faults {
     ($format:literal, $($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
         impl Fault for $fault {
-            fn stop(&self) -> Stop {
+            fn stop(&self) -> OperationError {
                 let text = format!($format, self);
-                if matches!(self, $unavailable $(if $guard)?) { Stop::Unavailable(text) } else { Stop::Refused(text) }
+                if matches!(self, $unavailable $(if $guard)?) { OperationError::Unavailable(text) } else { OperationError::Refused(text) }
             }
         }
     )*};
@@ -113,31 +113,33 @@ faults! { "{:?}",
     BindFault: fault if fault.result() == LdapResult::UNAVAILABLE,
 }
 
-impl Stop {
+impl OperationError {
     pub fn label(&self) -> &'static str {
         match self {
-            Stop::Refused(_) | Stop::Inconclusive(_) | Stop::Malformed(_) => "refused",
-            Stop::Unavailable(_) => "unavailable",
-            Stop::Unanswered => "unanswered",
-            Stop::Skipped(_) => "skipped",
+            OperationError::Refused(_) | OperationError::Inconclusive(_) | OperationError::Malformed(_) => "refused",
+            OperationError::Unavailable(_) => "unavailable",
+            OperationError::Unanswered => "unanswered",
+            OperationError::Skipped(_) => "skipped",
         }
     }
 }
 
-impl fmt::Display for Stop {
+impl fmt::Display for OperationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Stop::Refused(why) | Stop::Inconclusive(why) | Stop::Malformed(why) => f.write_str(why),
-            Stop::Unavailable(why) => write!(f, "unavailable: {why}"),
-            Stop::Unanswered => f.write_str("no response"),
-            Stop::Skipped(why) => write!(f, "{}{why}", symbolon_engine::report::skipped::PREFIX),
+            OperationError::Refused(why) | OperationError::Inconclusive(why) | OperationError::Malformed(why) => {
+                f.write_str(why)
+            }
+            OperationError::Unavailable(why) => write!(f, "unavailable: {why}"),
+            OperationError::Unanswered => f.write_str("no response"),
+            OperationError::Skipped(why) => write!(f, "{}{why}", symbolon_engine::report::skipped::PREFIX),
         }
     }
 }
 
-impl<E: Into<anyhow::Error>> From<E> for Stop {
-    fn from(error: E) -> Stop {
-        Stop::Malformed(format!("{:#}", error.into()))
+impl<E: Into<anyhow::Error>> From<E> for OperationError {
+    fn from(error: E) -> OperationError {
+        OperationError::Malformed(format!("{:#}", error.into()))
     }
 }
 
@@ -162,7 +164,7 @@ impl Client {
 
     /// A client whose requests are decided on this view, and change nothing.
     pub fn probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
-        let connection = Connection::Probe(Probe::new(view, now, crypto(Arc::new(Source::new(now.tick.0)))));
+        let connection = Connection::Probe(Probe::new(view, now, crypto(Arc::new(SeededRandom::new(now.tick.0)))));
         let (title, rng) = (String::new(), Cell::new(KeyedRng::of(now.tick.0, 0)));
         Client {
             workload,
@@ -179,7 +181,7 @@ impl Client {
     }
 
     /// Completes the request of a probe.
-    pub fn complete(mut request: Pending<'_>) -> Outcome {
+    pub fn complete(mut request: OperationFuture<'_>) -> Outcome {
         match request.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(outcome) => outcome,
             Poll::Pending => unreachable!("a probe waits for nothing"),
@@ -212,18 +214,18 @@ impl Client {
         if let Connection::Probe(probe) = &self.connection {
             return probe.clone();
         }
-        let source = Arc::new(Source::new(self.serial()));
+        let source = Arc::new(SeededRandom::new(self.serial()));
         Probe::new(self.workload.model().view(self.node), self.now(), crypto(source))
     }
 
     /// Sends a request to the core; in turmoil mode, through the node's driver.
     pub async fn ask<Q: Question>(&self, question: Q) -> Outcome<Q::Answer> {
         let answer = match &self.connection {
-            Connection::Core(asker) => asker.pose(question).await,
+            Connection::Core(asker) => asker.request(question).await,
             Connection::Http(gateway) => gateway.ask_driver(self.node, question).await,
             Connection::Probe(probe) => Ok(probe.ask(question)),
         };
-        answer.map_err(|error| Stop::Unavailable(error.to_string()))
+        answer.map_err(|error| OperationError::Unavailable(error.to_string()))
     }
 
     /// Like [`Client::ask`], for a request that can be refused.
@@ -236,8 +238,11 @@ impl Client {
         if request.path.starts_with("/ui/") && request.method != Method::GET {
             request.headers.push(("origin", ISSUER.to_owned()));
         }
-        let reply =
-            self.gateway().send_within(self.node, request.clone(), TIMEOUT).await.map_err(|_| Stop::Unanswered)?;
+        let reply = self
+            .gateway()
+            .send_within(self.node, request.clone(), TIMEOUT)
+            .await
+            .map_err(|_| OperationError::Unanswered)?;
         let page = Page::new(&request, reply);
         // The rules for the issuer's cookies do not apply to those of a protected site.
         if request.headers.iter().all(|(name, _)| *name != "x-forwarded-host") && page.status != 502 {
@@ -246,10 +251,10 @@ impl Client {
         match page.status {
             ..400 => Ok(page),
             // The sign-in pages show a lockout as an error in their form.
-            400 if page.text.contains("Too many") => Err(Stop::Inconclusive("too many attempts".into())),
-            429 | 502 => Err(Stop::Inconclusive(page.outline())),
-            503 => Err(Stop::Unavailable(page.outline())),
-            _ => Err(Stop::Refused(page.outline())),
+            400 if page.text.contains("Too many") => Err(OperationError::Inconclusive("too many attempts".into())),
+            429 | 502 => Err(OperationError::Inconclusive(page.outline())),
+            503 => Err(OperationError::Unavailable(page.outline())),
+            _ => Err(OperationError::Refused(page.outline())),
         }
     }
 
@@ -276,14 +281,14 @@ impl Client {
     /// What the model expects of a condition on this node now.
     pub fn expects(&self, condition: Condition) -> Option<bool> {
         let model = self.workload.model();
-        model.evaluate(&condition, &model.standpoint(self.node, self.now()))
+        model.evaluate(&condition, &model.knowledge_at(self.node, self.now()))
     }
 
     /// Any matching credential: a valid one, one from the latest revocation, or an arbitrary one. The choice is stable
     /// when shrinking removes other candidates.
     pub fn any(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
         let (rng, model) = (KeyedRng::of(self.below(1 << 30) as u64, 0), self.workload.model());
-        let at = model.standpoint(self.node, self.now());
+        let at = model.knowledge_at(self.node, self.now());
         let priority = |credential: &Credential| match (rng.below(5), model.verdict(credential, &at)) {
             (0 | 1, Verdict::MustAccept) => 1,
             (2 | 3, Verdict::MustReject(Reason::RevokedBy(event))) => 1 + event,
@@ -291,7 +296,7 @@ impl Client {
         };
         let rank = |it: &&Arc<Credential>| (priority(it), rng.at(it.rank).word());
         let found = model.credentials.iter().filter(|credential| matches(credential)).max_by_key(rank);
-        found.cloned().ok_or_else(|| Stop::Skipped("no such credential".to_owned()))
+        found.cloned().ok_or_else(|| OperationError::Skipped("no such credential".to_owned()))
     }
 
     pub fn any_of(&self, of: &CredentialType) -> Outcome<Arc<Credential>> {
@@ -301,12 +306,12 @@ impl Client {
     /// A user's latest unspent credential of one type that this node may accept.
     pub fn usable(&self, of: &CredentialType, user: &str) -> Outcome<Arc<Credential>> {
         let model = self.workload.model();
-        let at = model.standpoint(self.node, self.now());
+        let at = model.knowledge_at(self.node, self.now());
         let mut own = model.credentials.iter().filter(|it| it.of.name == of.name && it.user == user);
         let found = own.rfind(|it| {
             !model.spent.contains(&it.number) && !matches!(model.verdict(it, &at), Verdict::MustReject(_))
         });
-        found.cloned().ok_or_else(|| Stop::Skipped(format!("{user} has no valid {}", of.name)))
+        found.cloned().ok_or_else(|| OperationError::Skipped(format!("{user} has no valid {}", of.name)))
     }
 
     /// Keeps [`Client::usable`] from returning a credential again.

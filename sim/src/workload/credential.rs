@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use symbolon_core::state::CredentialKind;
 
-use super::client::{Client, Pending};
+use super::client::{Client, OperationFuture};
 
 /// The lifetime of a credential that does not expire.
 pub(super) const UNLIMITED_S: u64 = u32::MAX as u64;
@@ -38,10 +38,10 @@ pub(super) struct CredentialType {
     pub kind: Option<CredentialKind>,
     /// Whether only probes may call `present`, because it consumes the credential or has no HTTP form.
     pub is_probe_only: bool,
-    pub present: Present,
+    pub present: PresentFn,
 }
 
-type Present = for<'a> fn(&'a Client, &'a Credential) -> Pending<'a>;
+type PresentFn = for<'a> fn(&'a Client, &'a Credential) -> OperationFuture<'a>;
 
 #[derive(Clone)]
 pub(super) struct Credential {
@@ -69,11 +69,11 @@ pub(super) struct Credential {
 }
 
 impl CredentialType {
-    pub const fn new(name: &'static str, kind: CredentialKind, present: Present) -> CredentialType {
+    pub const fn new(name: &'static str, kind: CredentialKind, present: PresentFn) -> CredentialType {
         CredentialType { kind: Some(kind), ..CredentialType::secret(name, present) }
     }
 
-    pub const fn secret(name: &'static str, present: Present) -> CredentialType {
+    pub const fn secret(name: &'static str, present: PresentFn) -> CredentialType {
         CredentialType { name, kind: None, is_probe_only: false, present }
     }
 

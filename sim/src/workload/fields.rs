@@ -6,10 +6,10 @@ use symbolon_core::state::View;
 
 use super::credential::Condition;
 use super::knowledge::Received;
-use super::model::{Model, Standpoint, Status, get};
+use super::model::{Model, NodeKnowledge, Status, get};
 use super::population::{USERS, exists, is_edited, is_restated};
 
-type Read = dyn Fn(&View) -> Option<bool> + Send + Sync;
+type ReadFn = dyn Fn(&View) -> Option<bool> + Send + Sync;
 
 /// A field with two values, a list element, a membership, or the existence of an object.
 #[derive(Clone)]
@@ -19,7 +19,7 @@ pub(super) struct Field {
     /// The value that wins a conflict. `None` if the later one wins.
     pub stricter: Option<bool>,
     /// The value that a node shows to callers. `None` if it does not show the object.
-    pub read: Arc<Read>,
+    pub read: Arc<ReadFn>,
 }
 
 /// A request that gave a field another value than its node showed. Other writes may have recorded nothing.
@@ -33,7 +33,7 @@ pub(super) struct Edit {
 impl Model {
     /// Whether the node must show the value of this edit. Each reason why it need not is in
     /// `docs/concepts/guarantees.md` or `docs/admin/conflicts.md`.
-    pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &Standpoint) -> bool {
+    pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
         if self.events[*event].status != Status::Applied || get(&at.received, *event) != Received::Yes {
             return false;
         }
@@ -79,7 +79,7 @@ impl Model {
     }
 
     /// The writes that may have changed a fact. Sending back a value changes it only if another edit came in between.
-    fn changes(&self, fact: &Condition, at: &Standpoint) -> Vec<(usize, Option<bool>)> {
+    fn changes(&self, fact: &Condition, at: &NodeKnowledge) -> Vec<(usize, Option<bool>)> {
         let (writes, restated) = (self.writes_at(fact.name(), at), is_restated(fact.name()));
         let overlaps = |event| writes.clone().any(|(other, _)| self.seen(event, other) == Received::Maybe);
         self.writes_at(restated.name(), at).filter(|(event, _)| overlaps(*event)).chain(writes.clone()).collect()

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use symbolon_core::state::View;
 
-use super::client::{Client, Outcome, Stop};
+use super::client::{Client, OperationError, Outcome};
 use super::credential::{Condition, Credential};
 use super::fields::Edit;
-use super::model::{Model, Reason, Standpoint, Status, Verdict};
+use super::model::{Model, NodeKnowledge, Reason, Status, Verdict};
 use super::operations::administer;
 use crate::checks::is_missing_changes;
+use crate::modes::SimulatedCluster;
 use crate::plan::Plan;
-use crate::worlds::Stage;
 
 /// A running node has finished with an abandoned request after this time.
 const PROCESSING_MS: u64 = 2000;
@@ -41,7 +41,7 @@ const INVARIANTS: [(&str, Invariant); 5] = [
 
 /// What the manual says about the response to a request.
 #[derive(Clone, Default)]
-pub(super) struct Terms {
+pub(super) struct ResponseRules {
     pub credential: Option<Arc<Credential>>,
     /// The request must not succeed if one of these is false. Each comes with what a success would mean.
     pub conditions: Vec<(Condition, String)>,
@@ -64,9 +64,9 @@ pub(super) struct Terms {
 /// A request and its outcome.
 pub(super) struct Exchange {
     pub event: usize,
-    pub terms: Terms,
+    pub terms: ResponseRules,
     pub outcome: Outcome,
-    pub at: Standpoint,
+    pub at: NodeKnowledge,
     /// The node's view, if its readiness was the same throughout.
     pub view: Option<Arc<View>>,
 }
@@ -86,9 +86,9 @@ struct Case<'a> {
     plan: &'a Plan,
     /// `None` for a probe.
     event: Option<usize>,
-    terms: &'a Terms,
+    terms: &'a ResponseRules,
     outcome: &'a Outcome,
-    at: &'a Standpoint,
+    at: &'a NodeKnowledge,
     view: Option<&'a View>,
     verdict: Verdict,
 }
@@ -134,7 +134,7 @@ fn revocation(case: &Case<'_>) -> Option<String> {
 
 /// Nothing ends a credential but the events that the manual lists.
 fn validity(case: &Case<'_>) -> Option<String> {
-    let Err(Stop::Refused(why)) = case.outcome else { return None };
+    let Err(OperationError::Refused(why)) = case.outcome else { return None };
     case.must_succeed().then(|| format!("{} is rejected ({why}), although it is valid", case.subject()))
 }
 
@@ -155,12 +155,12 @@ fn availability(case: &Case<'_>) -> Option<String> {
         Ok(()) if terms.has_issued && reasons().any(|reason| ["unconfirmed", "long_absence"].contains(&reason)) => {
             "creates a credential on a node that may accept only restrictions".to_owned()
         }
-        Err(Stop::Unavailable(why))
+        Err(OperationError::Unavailable(why))
             if is_healthy() && faults.changed_ms() < case.at.began_ms && !case.may_wait_for_peers() =>
         {
             format!("gets 503 from a ready node ({why}), which no fault explains")
         }
-        Err(Stop::Unanswered) if is_healthy() && faults.changed_ms() < case.at.began_ms => {
+        Err(OperationError::Unanswered) if is_healthy() && faults.changed_ms() < case.at.began_ms => {
             "gets no response".to_owned()
         }
         _ => return None,
@@ -236,7 +236,7 @@ impl Verdict {
 }
 
 /// Checks the responses since the last tick, and probes the nodes. An error names the node.
-pub(super) fn check(stage: &dyn Stage) -> Result<(), (usize, Violation)> {
+pub(super) fn check(stage: &dyn SimulatedCluster) -> Result<(), (usize, Violation)> {
     let mut model = stage.run().names.workload.model();
     model.conditions = stage.run().conditions.clone();
     if let Some((node, problem)) = model.malformed.take() {
@@ -252,7 +252,7 @@ pub(super) fn check(stage: &dyn Stage) -> Result<(), (usize, Violation)> {
 fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result<(), (usize, Violation)> {
     let Exchange { event, terms, outcome, at, view } = exchange;
     let verdict = terms.credential.as_ref().map_or(Verdict::Either, |credential| model.verdict(credential, at));
-    if terms.credential.is_some() && matches!(outcome, Ok(()) | Err(Stop::Refused(_))) {
+    if terms.credential.is_some() && matches!(outcome, Ok(()) | Err(OperationError::Refused(_))) {
         model.tally.add("verdict", verdict.label());
     }
     Case { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }.check()?;
@@ -269,7 +269,7 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     Ok(())
 }
 
-fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
+fn probe(stage: &dyn SimulatedCluster, node: usize) -> Result<(), (usize, Violation)> {
     let (workload, at_ms, plan) = (&stage.run().names.workload, stage.at_ms(), stage.plan());
     let mut model = workload.model();
     let Some(view) = stage.shown(node).filter(|_| model.nodes[node].view.is_some()) else { return Ok(()) };
@@ -287,12 +287,12 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
         return Ok(());
     }
     probes.updated = (at_ms, version);
-    let (at, credentials) = (model.standpoint(node, stage.now(node)), model.credentials.clone());
+    let (at, credentials) = (model.knowledge_at(node, stage.now(node)), model.credentials.clone());
     let verdicts: Vec<Verdict> = credentials.iter().map(|credential| model.verdict(credential, &at)).collect();
     let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
     drop(model);
     let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
-    let check = |terms: Terms, outcome: Outcome, verdict| {
+    let check = |terms: ResponseRules, outcome: Outcome, verdict| {
         let (model, view) = (&*workload.model(), Some(&*view));
         Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()
     };
@@ -302,7 +302,7 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
             continue;
         }
         let outcome = Client::complete((credential.of.present)(&client, &credential));
-        let terms = Terms { credential: Some(credential), is_sufficient: true, ..Terms::default() };
+        let terms = ResponseRules { credential: Some(credential), is_sufficient: true, ..ResponseRules::default() };
         check(terms, outcome, verdict)?;
     }
     if is_missing_changes(&view) {
@@ -310,13 +310,17 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
     }
     for credential in credentials.into_iter().filter(|it| it.is_suspect()) {
         if Client::complete(Box::pin(administer(&client, &credential))).is_ok() {
-            let terms = Terms { credential: Some(credential), is_privileged: Some(true.into()), ..Terms::default() };
+            let terms = ResponseRules {
+                credential: Some(credential),
+                is_privileged: Some(true.into()),
+                ..ResponseRules::default()
+            };
             check(terms, Ok(()), Verdict::Either)?;
         }
     }
     let edits = workload.model().edits.clone();
     for edit in edits.into_iter().filter(|edit| (edit.field.read)(&view) == Some(!edit.value)) {
-        check(Terms { lacks: Some(edit), ..Terms::default() }, Ok(()), Verdict::Either)?;
+        check(ResponseRules { lacks: Some(edit), ..ResponseRules::default() }, Ok(()), Verdict::Either)?;
     }
     Ok(())
 }

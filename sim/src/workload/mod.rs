@@ -20,14 +20,14 @@ use anyhow::Result;
 use symbolon_core::config::Config;
 
 pub(crate) use self::client::Connection;
-use self::client::{Client, Stop};
+use self::client::{Client, OperationError};
 use self::model::Model;
 pub(crate) use self::operations::{Operation, provider_response};
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
-use crate::checks::{Check, Failure, Kinds, Moment, Observation};
+use crate::checks::{Check, Failure, KindSet, Moment, Observation};
+use crate::modes::{CallResult, Nodes, Run, SimulatedCluster};
 use crate::plan::Span;
-use crate::plan::verb::Perform;
-use crate::worlds::{Heard, Nodes, Run, Stage};
+use crate::plan::action::Perform;
 
 /// How often responses are checked and nodes are probed.
 const TICK: Span = Span::of_ms(100);
@@ -45,7 +45,7 @@ impl Workload {
     }
 
     /// Starts the periodic checks, unless they are running.
-    pub(crate) fn start(stage: &mut dyn Stage) {
+    pub(crate) fn start(stage: &mut dyn SimulatedCluster) {
         if !std::mem::replace(&mut stage.run().names.workload.model().is_started, true) {
             tick(stage);
         }
@@ -56,7 +56,7 @@ impl Workload {
     }
 
     /// Performs the operation of a step. An error means that it did not succeed, which need not be a failure.
-    pub(crate) async fn perform(self, connection: Connection, node: usize, step: Perform) -> Result<Heard> {
+    pub(crate) async fn perform(self, connection: Connection, node: usize, step: Perform) -> Result<CallResult> {
         let mut outcome = Ok(());
         for _ in 0..step.times.unwrap_or(1) {
             let client = Client::new(self.clone(), connection.clone(), node, &step);
@@ -66,19 +66,19 @@ impl Workload {
             outcome = (step.operation().run)(&client).await;
             let mut model = self.model();
             model.is_populated |= model.operations == 0 && outcome.is_ok();
-            let label = outcome.as_ref().map_or_else(Stop::label, |()| "succeeded");
+            let label = outcome.as_ref().map_or_else(OperationError::label, |()| "succeeded");
             model.tally.add("outcome", &format!("{} {label}", step.name));
-            if let Err(Stop::Malformed(problem)) = &outcome {
+            if let Err(OperationError::Malformed(problem)) = &outcome {
                 model.malformed.get_or_insert((node, format!("{}: {problem}", client.title)));
             }
         }
-        outcome.map(|()| Heard::Done).map_err(|stop| anyhow::anyhow!("{stop}"))
+        outcome.map(|()| CallResult::Done).map_err(|stop| anyhow::anyhow!("{stop}"))
     }
 }
 
 impl Check for Workload {
-    fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED | Kinds::RECOVERY | Kinds::NOTED
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {

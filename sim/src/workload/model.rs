@@ -12,10 +12,10 @@ use super::credential::{Condition, Credential, Scope};
 use super::fields::Edit;
 use super::invariants::{Exchange, Probes};
 use super::knowledge::{Footprint, Received};
-use crate::checks::{Continuity, Moment, Observation};
+use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::Tally;
+use crate::modes::runner::conditions::Conditions;
 use crate::plan::Plan;
-use crate::worlds::stage::conditions::Conditions;
 
 const DAY_MS: u64 = 86_400_000;
 const CUTOFF_MS: u64 = 30 * DAY_MS;
@@ -85,7 +85,7 @@ pub(super) struct Node {
 
 /// A node's situation throughout a request.
 #[derive(Clone)]
-pub(super) struct Standpoint {
+pub(super) struct NodeKnowledge {
     pub node: usize,
     doubts_clock: bool,
     /// Whether the node still has cutoffs that its peers may have purged.
@@ -146,7 +146,7 @@ pub(super) fn get(received: &[Received], event: usize) -> Received {
     received.get(event).copied().unwrap_or(Received::No)
 }
 
-fn sealing_key(view: &View) -> Option<WrappingKeyId> {
+fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
     view.wrapping.sealing().map(|key| key.id)
 }
 
@@ -187,12 +187,12 @@ impl Model {
         self.nodes[node].view.clone().expect("requests go only to nodes that have started")
     }
 
-    pub fn standpoint(&self, node: usize, now: Now) -> Standpoint {
+    pub fn knowledge_at(&self, node: usize, now: Now) -> NodeKnowledge {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
         let doubts_clock = self.view(node).readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
         let is_expired = |(expiry, id, _): (Wall, &EntryId, _)| id.kind == EntryKind::CUTOFF && expiry < now.wall;
         let has_expired_cutoffs = self.view(node).entries.iter().any(is_expired);
-        Standpoint {
+        NodeKnowledge {
             node,
             doubts_clock,
             has_expired_cutoffs,
@@ -216,7 +216,7 @@ impl Model {
             abandoned_ms: None,
             seen: Vec::new(),
             before: self.view(node),
-            sealing: Vec::from_iter(sealing_key(&self.view(node))),
+            sealing: Vec::from_iter(wrapping_key_id(&self.view(node))),
             footprint: None,
         });
         for node in &mut self.nodes {
@@ -250,7 +250,7 @@ impl Model {
     pub fn observe(&mut self, Moment { node, at_ms, .. }: Moment<'_>, observation: &Observation<'_>) {
         let view = match observation {
             Observation::Booted { view, disk } => {
-                if *disk == Continuity::Broken {
+                if *disk == DiskContinuity::Broken {
                     // A restore takes effect on the new disk, and all other requests on the old one.
                     let restore = self.nodes[node].command.filter(|event| self.events[*event].abandoned_ms.is_some());
                     restore.iter().for_each(|event| {
@@ -279,9 +279,9 @@ impl Model {
             }
             _ => return,
         };
-        if self.nodes[node].view.as_deref().and_then(sealing_key) != sealing_key(view) {
+        if self.nodes[node].view.as_deref().and_then(wrapping_key_id) != wrapping_key_id(view) {
             let open = self.events.iter_mut().filter(|event| event.node == node && event.footprint.is_none());
-            open.for_each(|event| event.sealing.extend(sealing_key(view)));
+            open.for_each(|event| event.sealing.extend(wrapping_key_id(view)));
         }
         self.nodes[node].view = Some(Arc::clone(view));
         self.version += 1;
@@ -314,12 +314,12 @@ impl Model {
     }
 
     /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
-    pub fn has_right_clocks(&self, at: &Standpoint) -> bool {
+    pub fn has_right_clocks(&self, at: &NodeKnowledge) -> bool {
         !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
     }
 
     /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
-    pub fn may_replace_keys(&self, at: &Standpoint) -> bool {
+    pub fn may_replace_keys(&self, at: &NodeKnowledge) -> bool {
         let mut pending =
             self.events.iter().enumerate().filter(|(event, _)| get(&at.received, *event) != Received::Yes);
         pending.any(|(_, event)| event.footprint.as_ref().is_some_and(Footprint::removes_keys))
@@ -336,7 +336,7 @@ impl Model {
         self.is_uniform && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
     }
 
-    pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {
+    pub fn verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {
         if self.nodes[at.node].is_older {
             return Verdict::Either;
         }
@@ -377,7 +377,7 @@ impl Model {
         }
     }
 
-    fn revokes(&self, event: usize, reach: Reach, credential: &Credential, at: &Standpoint) -> Option<bool> {
+    fn revokes(&self, event: usize, reach: Reach, credential: &Credential, at: &NodeKnowledge) -> Option<bool> {
         let (revocation, issuance) = (&self.events[event], &self.events[credential.event]);
         let (was_known, is_known) = (get(&issuance.seen, event), get(&at.received, event));
         let is_earlier = event == credential.event || was_known == Received::Yes;
@@ -403,7 +403,7 @@ impl Model {
     }
 
     /// Whether at most `span_s` has passed since an event.
-    fn is_within(&self, event: &Event, span_s: &Range<u64>, at: &Standpoint) -> Option<bool> {
+    fn is_within(&self, event: &Event, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
         if !event.has_right_clock || !self.has_right_clocks(at) {
             None
         } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + MARGIN_MS {
@@ -417,7 +417,7 @@ impl Model {
     pub fn writes_at<'a>(
         &'a self,
         fact: &str,
-        at: &'a Standpoint,
+        at: &'a NodeKnowledge,
     ) -> impl Iterator<Item = (usize, Option<bool>)> + Clone {
         self.writes.get(fact).into_iter().flatten().copied().filter(|(event, _)| {
             self.events[*event].status != Status::NoEffect && get(&at.received, *event) != Received::No
@@ -425,7 +425,7 @@ impl Model {
     }
 
     /// `None` if the node's state allows both answers, as it does after conflicting concurrent writes.
-    pub fn evaluate(&self, condition: &Condition, at: &Standpoint) -> Option<bool> {
+    pub fn evaluate(&self, condition: &Condition, at: &NodeKnowledge) -> Option<bool> {
         let is_certain =
             |event: usize| self.events[event].status == Status::Applied && get(&at.received, event) == Received::Yes;
         match condition {
@@ -458,7 +458,7 @@ impl Model {
     }
 
     /// The facts that give a condition its value.
-    pub fn explain(&self, condition: &Condition, at: &Standpoint) -> Vec<String> {
+    pub fn explain(&self, condition: &Condition, at: &NodeKnowledge) -> Vec<String> {
         let value = self.evaluate(condition, at);
         match condition {
             Condition::Constant(_) | Condition::Received(_) => Vec::new(),
@@ -473,7 +473,7 @@ impl Model {
     }
 
     /// Extends the standpoint from the beginning of a request to its end.
-    pub fn extend(&self, at: &mut Standpoint, own: usize, now: Now) {
+    pub fn extend(&self, at: &mut NodeKnowledge, own: usize, now: Now) {
         let latest = self.nodes[at.node].received.iter().enumerate();
         let throughout = latest.map(|(event, latest)| match (get(&at.received, event), latest) {
             _ if event == own => Received::No,

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use symbolon_core::state::CredentialKind;
 
-use super::client::{Client, Outcome, Stop};
+use super::client::{Client, OperationError, Outcome};
 use super::credential::{Condition, Credential, Scope};
 use super::fields::{Edit, Field};
-use super::invariants::{Exchange, Terms};
+use super::invariants::{Exchange, ResponseRules};
 use super::knowledge::Received;
-use super::model::{Reach, Standpoint, Status};
+use super::model::{NodeKnowledge, Reach, Status};
 use super::population::is_edited;
 
 pub(super) struct Request<'a> {
     pub client: &'a Client,
-    terms: Terms,
+    terms: ResponseRules,
     revocations: Vec<(Scope, Reach)>,
     writes: Vec<(String, Option<bool>)>,
     edit: Option<(Field, bool)>,
@@ -27,7 +27,7 @@ struct InFlight<'a> {
     request: Request<'a>,
     event: usize,
     epoch: u64,
-    at: Standpoint,
+    at: NodeKnowledge,
     outcome: Option<Outcome>,
 }
 
@@ -81,7 +81,7 @@ impl Client {
         }
     }
 
-    fn amend(&self, change: impl FnOnce(&mut Terms)) {
+    fn amend(&self, change: impl FnOnce(&mut ResponseRules)) {
         let mut model = self.workload.model();
         let latest = model.unchecked.iter_mut().rfind(|exchange| exchange.event == self.event.get());
         change(&mut latest.expect("an operation evaluates a response before it waits again").terms);
@@ -188,14 +188,14 @@ impl<'a> Request<'a> {
     pub async fn send<T>(self, exchange: impl Future<Output = Outcome<T>>) -> Outcome<T> {
         let mut request = self.begin();
         let outcome = Box::pin(exchange).await;
-        request.outcome = Some(outcome.as_ref().map(drop).map_err(Stop::clone));
+        request.outcome = Some(outcome.as_ref().map(drop).map_err(OperationError::clone));
         drop(request);
         outcome
     }
 
     fn begin(self) -> InFlight<'a> {
         let (client, mut model) = (self.client, self.client.workload.model());
-        let (at, epoch) = (model.standpoint(client.node, client.now()), model.nodes[client.node].epoch);
+        let (at, epoch) = (model.knowledge_at(client.node, client.now()), model.nodes[client.node].epoch);
         let event = model.begin(client.title.clone(), client.node, client.now());
         for (scope, reach) in &self.revocations {
             model.revocations.entry(scope.clone()).or_default().push((event, *reach));
@@ -218,11 +218,11 @@ impl Drop for InFlight<'_> {
         let (now, terms) = (client.now(), std::mem::take(&mut request.terms));
         model.extend(at, event, now);
         model.events[event].status = match &outcome {
-            Err(Stop::Unanswered) => {
+            Err(OperationError::Unanswered) => {
                 model.events[event].abandoned_ms = Some(now.tick.0);
                 Status::Uncertain
             }
-            Err(Stop::Refused(_)) if !terms.has_effects_if_refused => Status::NoEffect,
+            Err(OperationError::Refused(_)) if !terms.has_effects_if_refused => Status::NoEffect,
             _ if !model.end(event, now.tick.0) && outcome.is_err() => Status::NoEffect,
             Ok(()) if !terms.hides_refusal => Status::Applied,
             _ => Status::Uncertain,

@@ -1,4 +1,4 @@
-//! What the live tests share: clusters that gossip fast, and waiting with a bound.
+//! Helpers for live tests: clusters with fast gossip, and polling with a timeout.
 
 #![allow(
     clippy::unwrap_used,
@@ -9,19 +9,19 @@
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-use symbolon_sim::plan::{Gossip, Span};
-use symbolon_sim::worlds::live::api::{Api, GossipStats as Counts, Session};
-use symbolon_sim::worlds::live::{Cluster, Layout};
+use symbolon_sim::modes::live::api::{Api, GossipStats as Counts, Session};
+use symbolon_sim::modes::live::{Cluster, Layout};
+use symbolon_sim::plan::{GossipSettings, Span};
 
 /// A node asks a quiet peer this often in these tests.
 pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
 /// Starts a cluster, and waits until its nodes have joined and hold the same state.
 pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
-    let gossip = Gossip {
+    let gossip = GossipSettings {
         interval: Some(Span(Duration::from_millis(200))),
         heartbeat: Some(Span(HEARTBEAT)),
-        ..Gossip::default()
+        ..GossipSettings::default()
     };
     let layout = Layout { gossip, proxies, ..Layout::of(nodes) };
     let mut cluster = Cluster::lay_out(&layout).await.unwrap();
@@ -44,7 +44,7 @@ pub async fn converged(cluster: &Cluster, admins: &[Session]) {
 }
 
 /// Waits until the node has the client.
-pub async fn sees(api: &Api, admin: &Session, id: &str, bound: Duration) -> Duration {
+pub async fn await_client(api: &Api, admin: &Session, id: &str, bound: Duration) -> Duration {
     within(bound, &format!("client {id} is visible"), async || api.client(admin, id).await.unwrap().is_some()).await
 }
 

@@ -4,7 +4,7 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// The code that runs on simulated hosts.
-const SIMULATED: &[&str] = &["node/server/src/", "sim/src/worlds/", "sim/src/scripts/", "sim/src/workload/"];
+const SIMULATED: &[&str] = &["node/server/src/", "sim/src/modes/", "sim/src/scripts/", "sim/src/workload/"];
 /// Parts of it that only run in real processes: the production side of ports.
 const NOT_SIMULATED: &[&str] = &[
     "node/server/src/runtime/clock.rs",
@@ -14,7 +14,7 @@ const NOT_SIMULATED: &[&str] = &[
     "node/server/src/runtime/ports/mod.rs",
     "node/server/src/storage/recording.rs",
     "node/server/src/storage/store/",
-    "sim/src/worlds/live/",
+    "sim/src/modes/live/",
 ];
 /// Forbidden words, each with its replacement.
 const FORBIDDEN: &[(&str, &str)] = &[
@@ -32,7 +32,7 @@ const DIALING: &[&str] = &[
     "node/server/src/net/tcp.rs",
     "node/server/src/cluster/link/session.rs",
     "node/server/src/mail/smtp.rs",
-    "sim/src/worlds/turmoil_mode/socket.rs",
+    "sim/src/modes/turmoil_mode/socket.rs",
 ];
 
 fn nondeterminism(sources: &[Source]) -> Vec<Finding> {

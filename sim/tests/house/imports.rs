@@ -10,13 +10,14 @@ use crate::{Finding, lines, uphold};
 /// Each module of the core with all modules that it may import. A module may import only modules that are further
 /// down.
 const CORE: &[(&str, &[&str])] = &[
-    ("testkit", &["replica", "admin", "ask", "wire", "state", "config"]),
+    ("compat", &["replica", "login", "request", "gossip", "link", "wire", "state", "crdt", "config", "time"]),
+    ("testkit", &["replica", "admin", "request", "wire", "state", "config"]),
     (
         "replica",
         &[
             "admin",
             "login",
-            "ask",
+            "request",
             "admission",
             "gossip",
             "envelope",
@@ -34,19 +35,22 @@ const CORE: &[(&str, &[&str])] = &[
     ("query", &["admission", "envelope", "wire", "state", "crdt", "config", "crypto", "fault", "time"]),
     (
         "admin",
-        &["apps", "oauth", "login", "ask", "state", "crdt", "config", "crypto", "fault", "time", "uri", "mutants"],
+        &[
+            "apps", "oauth", "login", "request", "state", "crdt", "config", "crypto", "fault", "time", "uri",
+            "mutants",
+        ],
     ),
     (
         "apps",
         &[
-            "oauth", "login", "ask", "keys", "state", "crdt", "codec", "config", "crypto", "fault", "time", "uri",
-            "mutants",
+            "oauth", "login", "request", "keys", "state", "crdt", "codec", "config", "crypto", "fault", "time",
+            "uri", "mutants",
         ],
     ),
-    ("oauth", &["login", "ask", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
-    ("login", &["ask", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
+    ("oauth", &["login", "request", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
+    ("login", &["request", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
     ("characters", &["state"]),
-    ("ask", &["state", "crdt", "crypto", "fault", "time", "mutants"]),
+    ("request", &["state", "crdt", "crypto", "fault", "time", "mutants"]),
     ("admission", &["wire", "state", "crdt", "config", "crypto", "fault", "time", "mutants"]),
     ("gossip", &["wire", "state", "crdt", "config", "crypto", "fault", "time", "mutants"]),
     ("envelope", &["wire", "config", "crypto", "fault", "time", "mutants"]),
@@ -72,11 +76,12 @@ const LAYERED: &[(&str, Layers)] =
     &[("node/server/src/", SERVER), ("sim/src/", TESTBED), ("sim/engine/src/", ENGINE_LAYERS)];
 
 const TESTBED: Layers = &[
+    &["compat"],
     &["cli"],
-    &["bench", "hunt", "measure"],
+    &["bench", "mutant_search", "measure"],
     &["report", "simulation"],
     &["guidance", "mutants"],
-    &["worlds"],
+    &["modes"],
     &["workload"],
     &["checks", "scripts"],
     &["history"],
@@ -86,34 +91,36 @@ const TESTBED: Layers = &[
 ];
 
 const ENGINE_LAYERS: Layers = &[
+    &["compat"],
     &["cli", "cluster", "testing"],
     &["search"],
-    &["debugger", "explain", "fleet", "hunt"],
+    &["debugger", "explain", "seed_runner", "mutant_search"],
     &["branch", "shrink"],
     &["world"],
     &["report"],
     &["failure", "faults"],
-    &["agenda", "chance", "history", "panics", "span", "text"],
+    &["event_queue", "rng", "history", "panics", "span", "text"],
 ];
 
 /// The only imports that run upwards, all in the testbed. A verb is one file, so it names the calls that it makes in a
 /// world, and whatever judges a run reads these calls.
 const UPWARDS: &[(&str, &[&str])] = &[
-    ("sim/src/plan", &["worlds", "checks", "scripts", "workload"]),
-    ("sim/src/model", &["worlds", "history"]),
-    ("sim/src/checks", &["worlds"]),
-    ("sim/src/scripts", &["worlds"]),
-    ("sim/src/workload", &["worlds"]),
+    ("sim/src/plan", &["modes", "checks", "scripts", "workload"]),
+    ("sim/src/model", &["modes", "history"]),
+    ("sim/src/checks", &["modes"]),
+    ("sim/src/scripts", &["modes"]),
+    ("sim/src/workload", &["modes"]),
 ];
 
 /// A name with `::` is a module that is layered separately from its folder.
 const SERVER: Layers = &[
+    &["compat"],
     &["cluster::join", "runtime::node"],
     &["storage::backup_job"],
     &["runtime::driver", "http", "storage::store"],
     &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings", "ldap"],
     &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],
-    &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command", "mail"],
+    &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::deployment", "mail"],
     &["runtime::failure_delay"],
     &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],
     &["net::client", "runtime::handle", "i18n", "saml"],
@@ -127,7 +134,7 @@ const SERVER: Layers = &[
         "config::claim",
         "crypto::jws",
         "crypto::password",
-        "crypto::verified",
+        "crypto::signature_cache",
         "mail::message",
         "net::callers",
         "net::connection_limits",
@@ -150,7 +157,7 @@ const PARTS: &str = "core/src/replica/parts/";
 const ENGINE: &str = "sim/engine/";
 
 /// The only module that uses the simulated network, and that runs the node inside the testbed.
-const WHOLE: &str = "sim/src/worlds/turmoil_mode";
+const WHOLE: &str = "sim/src/modes/turmoil_mode";
 
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
     forbidden_imports(sources, "core/src/", |room| {
@@ -245,11 +252,11 @@ fn kept_in_place(sources: &[Source]) -> Vec<Finding> {
             findings.extend(lines.map(|line| Finding::new(&source.path, line, &wrong, right)));
         };
         if !source.path.strip_prefix(WHOLE).is_some_and(|rest| rest.starts_with(['/', '.'])) {
-            refuse("turmoil", "only sim/src/worlds/turmoil_mode knows the simulated network");
+            refuse("turmoil", "only sim/src/modes/turmoil_mode knows the simulated network");
             if source.path.starts_with("sim/") {
                 refuse(
                     "symbolon_server",
-                    "only sim/src/worlds/turmoil_mode runs a node; all others use it from outside",
+                    "only sim/src/modes/turmoil_mode runs a node; all others use it from outside",
                 );
             }
         }
@@ -397,11 +404,11 @@ fn an_import_between_http_and_store_is_found() {
 
 #[test]
 fn a_crate_out_of_place_is_found() {
-    let quick = Source::new("sim/src/worlds/quick.rs", "use turmoil::Builder;\n");
-    let whole = Source::new("sim/src/worlds/turmoil_mode/net.rs", "use turmoil::Builder;\n");
-    let wholesale = Source::new("sim/src/worlds/turmoil_modes.rs", "\nuse turmoil::Builder;\n");
+    let quick = Source::new("sim/src/modes/quick.rs", "use turmoil::Builder;\n");
+    let whole = Source::new("sim/src/modes/turmoil_mode/net.rs", "use turmoil::Builder;\n");
+    let wholesale = Source::new("sim/src/modes/turmoil_modes.rs", "\nuse turmoil::Builder;\n");
     let bench = Source::new("sim/src/bench/mod.rs", "use symbolon_server::runtime::node::Node;\n");
-    let ports = Source::new("sim/src/worlds/turmoil_mode/host.rs", "use symbolon_server::runtime::ports::Ports;\n");
+    let ports = Source::new("sim/src/modes/turmoil_mode/host.rs", "use symbolon_server::runtime::ports::Ports;\n");
     let program = Source::new("node/src/main.rs", "symbolon_node::cli::main()\n");
     let timeline = Source::new("sim/src/timeline.rs", "\n\ninsta::assert_snapshot!(x);\n");
     let test = Source::new("sim/tests/convergence.rs", "insta::assert_snapshot!(x);\n");

@@ -24,15 +24,29 @@ const RULES: &[Rule] = &[
         remedy: "call `View::may`",
     },
     Rule {
-        patterns: &[".voids(", "::voids", ".has_cutoff_after(", "::has_cutoff_after"],
+        patterns: &[
+            ".voids(",
+            "::voids",
+            ".is_revoked_by_cutoff(",
+            "::is_revoked_by_cutoff",
+            ".has_cutoff_after(",
+            "::has_cutoff_after",
+        ],
         // Recovery compares acceptances, which concern the node's keys and not a credential.
-        permitted: &["state/validity.rs", "replica/recovery.rs"],
+        permitted: &["compat.rs", "state/validity.rs", "replica/recovery.rs"],
         remedy: VALIDATE,
     },
     Rule {
-        patterns: &["state.is_over(", "view.is_over(", ".contains(&EntryId::session(", ".contains(&EntryId::token("],
+        patterns: &[
+            "state.is_over(",
+            "view.is_over(",
+            "state.is_grant_revoked(",
+            "view.is_grant_revoked(",
+            ".contains(&EntryId::session(",
+            ".contains(&EntryId::token(",
+        ],
         // Session lists are informational, and the password login detects reuse in entries of the same kind.
-        permitted: &["state/validity.rs", "state/listed.rs", "oauth/password_login.rs"],
+        permitted: &["state/validity.rs", "state/session_list.rs", "oauth/password_login.rs"],
         remedy: VALIDATE,
     },
     Rule {
@@ -41,9 +55,9 @@ const RULES: &[Rule] = &[
         remedy: "call `View::check`, which also requires that the node may validate",
     },
     Rule {
-        patterns: &["verify::verify", "oauth::verify", "verify(on.state,", "verify(view,", "Presented::read("],
+        patterns: &["verify::verify", "oauth::verify", "verify(on.state,", "verify(view,", "PresentedToken::read("],
         // Registration has a mutant that skips the user.
-        permitted: &["oauth/verify.rs", "oauth/person.rs", "oauth/revoke.rs", "admin/register.rs"],
+        permitted: &["oauth/verify.rs", "oauth/token_user.rs", "oauth/revoke.rs", "admin/register.rs"],
         remedy: "call `validate_access_token`, which also checks the token's user",
     },
     Rule {
@@ -60,19 +74,19 @@ const RULES: &[Rule] = &[
             "deny(status::INVITATIONS",
             ".revoked_value(",
         ],
-        permitted: &["ask/revoke.rs"],
+        permitted: &["request/revoke.rs"],
         remedy: REVOKE,
     },
     Rule {
-        patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_request(", "Names::one("],
+        patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_request(", "Names::one(", "CutoffVector::one("],
         // Authorization only classifies changes.
         permitted: &[
             "admin/authorize.rs",
-            "ask/revoke.rs",
-            "ask/revoking.rs",
-            "ask/change.rs",
+            "request/revoke.rs",
+            "request/classify.rs",
+            "request/change.rs",
             "replica/revoke.rs",
-            "replica/ask.rs",
+            "replica/requests.rs",
         ],
         remedy: REVOKE,
     },

@@ -3,16 +3,16 @@
 use serde_json::{Value as Json, json};
 
 use super::Fields;
-use super::draft::{Draft, Drafted, Names, names, patch, without};
+use super::draft::{Draft, DraftResult, NameSet, names, patch, without};
 use super::objects::fields_of;
-use crate::admin::clients::{as_said, hash_of_given, replace_secret};
+use crate::admin::clients::{hash_custom_secret, parse_profile, replace_secret};
 use crate::admin::rename::stored_group;
-use crate::admin::{CreateGiven, EditClient, Given, SetDenial, access, new_client};
-use crate::ask::{Change, Decision, Refusal, Stop};
+use crate::admin::{ClientOptions, CreateClientWithOptions, EditClient, SetDenial, access, new_client};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::oauth::grants::Grant;
-use crate::state::{AppDenial, AppProtocol, AppRule, Client, Member, Ownership, SecondFactor, View, status};
+use crate::request::{Change, Decision, EarlyExit, Refusal};
+use crate::state::{AppDenial, AppProtocol, AppRule, Client, CollectionValue, Ownership, SecondFactor, View, status};
 
 /// The field that a plan shows while an app has concurrent rules that differ.
 pub(super) const CONFLICT: &str = "conflicting_rules";
@@ -40,7 +40,7 @@ pub(super) fn describe(state: &View, id: &str) -> Option<Fields> {
     if rules.iter().any(|rule| (&rule.groups, rule.second_factor) != (&rules[0].groups, rules[0].second_factor)) {
         fields.insert(CONFLICT.to_owned(), json!(true));
     }
-    let denied: Names = state.denied_at(id).into_iter().map(str::to_owned).collect();
+    let denied: NameSet = state.denied_at(id).into_iter().map(str::to_owned).collect();
     fields.extend((!denied.is_empty()).then(|| ("denied".to_owned(), json!(denied))));
     Some(fields)
 }
@@ -84,16 +84,16 @@ fn with_common_defaults(state: &View, mut client: Client) -> Client {
 
 /// The app's concurrent rules. One that this build cannot read admits no one.
 fn rules(state: &View, id: &str) -> Vec<AppRule> {
-    let closed = || AppRule { groups: Some(Names::new()), ..AppRule::default() };
+    let closed = || AppRule { groups: Some(NameSet::new()), ..AppRule::default() };
     state.app_rules(id).into_iter().map(|rule| rule.cloned().unwrap_or_else(closed)).collect()
 }
 
 fn is_closed(rule: &AppRule) -> bool {
-    rule.groups.as_ref().is_some_and(Names::is_empty)
+    rule.groups.as_ref().is_some_and(NameSet::is_empty)
 }
 
 /// The groups that `for` lists; `None` for all users.
-pub(super) fn allowed_groups(fields: &Fields) -> Result<Option<Names>, Invalid> {
+pub(super) fn allowed_groups(fields: &Fields) -> Result<Option<NameSet>, Invalid> {
     match fields.get("for") {
         Some(Json::Array(_)) => names(fields, "for").map(Some),
         Some(value) if value == EVERYONE => Ok(None),
@@ -101,7 +101,7 @@ pub(super) fn allowed_groups(fields: &Fields) -> Result<Option<Names>, Invalid> 
     }
 }
 
-pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
+pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let groups = allowed_groups(fields)?;
     let second_factor = fields.get("second_factor").map(|value| serde_json::from_value(value.clone())).transpose();
     let second_factor = second_factor.map_err(|problem| Invalid::new("second_factor", problem.to_string()))?;
@@ -122,7 +122,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
             let wanted = if profile == current {
                 profile
             } else {
-                profile_of(&with_common_defaults(draft.on.state, as_said(&json!(profile))?))
+                profile_of(&with_common_defaults(draft.on.state, parse_profile(&json!(profile))?))
             };
             let id = draft.key;
             let edit = |wanted: &Fields| {
@@ -139,12 +139,12 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     set_denials(draft, &names(fields, "denied")?)
 }
 
-fn add(draft: &mut Draft<'_>, client: Client) -> Drafted {
+fn add(draft: &mut Draft<'_>, client: Client) -> DraftResult {
     let secret = draft.required_secret(SECRET)?.map(|secret| secret.to_owned().into());
-    let given = Given { id: Some(draft.key.to_owned()), secret, rule: Json::Null };
-    match draft.decide(&CreateGiven(client.clone(), given)) {
+    let given = ClientOptions { id: Some(draft.key.to_owned()), secret, rule: Json::Null };
+    match draft.decide(&CreateClientWithOptions(client.clone(), given)) {
         // The app is valid, and a plan does not generate the cluster's first SAML key.
-        Err(Stop::Work(_)) if draft.is_plan => {
+        Err(EarlyExit::Work(_)) if draft.is_plan => {
             draft.write(Change::reinstate(status::CLIENTS, draft.key))?;
             draft.write(Change::put(draft.key, &client)?)?;
         }
@@ -160,10 +160,10 @@ fn add(draft: &mut Draft<'_>, client: Client) -> Drafted {
     Ok(())
 }
 
-fn set_secret(draft: &mut Draft<'_>) -> Drafted {
+fn set_secret(draft: &mut Draft<'_>) -> DraftResult {
     let object = draft.object;
     let Some(Some(secret)) = object.secrets.get(SECRET) else { return Ok(()) };
-    let hash = hash_of_given(secret)?;
+    let hash = hash_custom_secret(secret)?;
     // The plan would confirm a guessed secret to a caller who cannot change it.
     if !draft.run.can_write() {
         return Ok(());
@@ -177,8 +177,8 @@ fn set_secret(draft: &mut Draft<'_>) -> Drafted {
 }
 
 /// The terms of a rule. `known` lists the groups that a rule for all users implies.
-fn terms(groups: Option<&Names>, second_factor: Option<SecondFactor>, known: &Names) -> Names {
-    let mut terms = groups.cloned().unwrap_or_else(|| known | &Names::from([ALL_USERS.to_owned()]));
+fn terms(groups: Option<&NameSet>, second_factor: Option<SecondFactor>, known: &NameSet) -> NameSet {
+    let mut terms = groups.cloned().unwrap_or_else(|| known | &NameSet::from([ALL_USERS.to_owned()]));
     terms.remove(ONE_FACTOR);
     terms.extend(second_factor.is_none().then(|| ONE_FACTOR.to_owned()));
     terms
@@ -206,7 +206,7 @@ pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
 }
 
 /// The access that the stored rules grant, or granted before the app was disabled.
-fn current_terms(record: &Ownership, manual: &[AppRule], stored: &[AppRule]) -> Names {
+fn current_terms(record: &Ownership, manual: &[AppRule], stored: &[AppRule]) -> NameSet {
     let known = &record.granted | &record.withdrawn;
     let terms_of = |rule: &AppRule| {
         let groups = if is_closed(rule) { &rule.former_groups } else { &rule.groups };
@@ -218,7 +218,7 @@ fn current_terms(record: &Ownership, manual: &[AppRule], stored: &[AppRule]) -> 
     current.unwrap_or_else(|| terms(None, None, &known))
 }
 
-fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> Drafted {
+fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> DraftResult {
     let stored = rules(&draft.state, draft.key);
     let key =
         |group: &String| stored_group(&draft.state, group, stored.iter().flat_map(|it| it.groups.iter().flatten()));
@@ -233,7 +233,7 @@ fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> Drafted
     }
     let recorded = draft.record.clone();
     let current = current_terms(&recorded, &manual, &stored);
-    let granted = terms(wanted.groups.as_ref(), wanted.second_factor, &Names::new());
+    let granted = terms(wanted.groups.as_ref(), wanted.second_factor, &NameSet::new());
     let (mut withdrawn, mut added) = draft.merge_access(&granted, &current);
     if withdrawn.remove(ONE_FACTOR) {
         draft.note("second_factor_required", "");
@@ -255,13 +255,13 @@ fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> Drafted
     write_rule(draft, &json!({ "for": wanted.groups, "second_factor": wanted.second_factor }))
 }
 
-fn write_rule(draft: &mut Draft<'_>, rule: &Json) -> Drafted {
+fn write_rule(draft: &mut Draft<'_>, rule: &Json) -> DraftResult {
     access::change_rule(&draft.state, draft.key, rule)?.map_or(Ok(()), |change| draft.write(change))
 }
 
-fn set_denials(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
-    let wanted: Names = listed.iter().filter_map(|user| Some(draft.state.find_named(user)?.to_string())).collect();
-    let current: Names = draft.state.denied_at(draft.key).into_iter().map(str::to_owned).collect();
+fn set_denials(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
+    let wanted: NameSet = listed.iter().filter_map(|user| Some(draft.state.find_named(user)?.to_string())).collect();
+    let current: NameSet = draft.state.denied_at(draft.key).into_iter().map(str::to_owned).collect();
     for user in wanted.symmetric_difference(&current) {
         let sub = draft.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
         let denied = wanted.contains(user);
@@ -275,20 +275,20 @@ fn set_denials(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
     Ok(())
 }
 
-pub(super) fn set_denial(draft: &mut Draft<'_>, user: &str, app: &str, denied: bool) -> Drafted {
+pub(super) fn set_denial(draft: &mut Draft<'_>, user: &str, app: &str, denied: bool) -> DraftResult {
     let by = format!("configuration {}", draft.run.configuration);
     draft.decide(&SetDenial { user: user.to_owned(), client: app.to_owned(), denied, by })
 }
 
 /// Closes the app to all users, and removes the grant types with which it gets tokens without a user.
-pub(super) fn disable(draft: &mut Draft<'_>) -> Drafted {
+pub(super) fn disable(draft: &mut Draft<'_>) -> DraftResult {
     if !rules(&draft.state, draft.key).iter().any(is_closed) {
         write_rule(draft, &json!({ "for": [] }))?;
     }
     let Some(mut app) = draft.state.get::<Client>(draft.key).cloned() else { return Ok(()) };
     // Listing the app again restores the grant types that the run removes here.
     let mut applied = draft.record.applied().unwrap_or_else(|| app.clone());
-    let (kept, removed): (Names, Names) = std::mem::take(&mut app.grants)
+    let (kept, removed): (NameSet, NameSet) = std::mem::take(&mut app.grants)
         .into_iter()
         .partition(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
     (app.grants, applied.grants) = (kept, &applied.grants - &removed);

@@ -6,20 +6,21 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::{Fields, Object, Run};
-use crate::ask::{Change, Context, Decision, Refusal, Stop};
 use crate::crdt::{Dot, Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context, Decision, EarlyExit, Refusal};
 use crate::state::{
-    AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, Editable, Exposure, Member, Ownership,
-    View, keep_protective_changes, status,
+    AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, CollectionValue, Editable, Exposure,
+    Ownership, View, keep_protective_changes, status,
 };
 
 /// The collections in which it matters whether a configuration or an administrator wrote a restriction.
-const MARKED: [Collection; 4] = [status::USERS, status::CLIENTS, AppRule::COLLECTION, AppDenial::COLLECTION];
+const MARKED_COLLECTIONS: [Collection; 4] =
+    [status::USERS, status::CLIENTS, AppRule::COLLECTION, AppDenial::COLLECTION];
 
-pub(super) type Drafted<T = ()> = Result<T, Stop<Refusal>>;
-pub(super) type Names = BTreeSet<String>;
+pub(super) type DraftResult<T = ()> = Result<T, EarlyExit<Refusal>>;
+pub(super) type NameSet = BTreeSet<String>;
 
 pub(super) struct Draft<'a> {
     /// The context with the state before the step.
@@ -46,7 +47,7 @@ impl Draft<'_> {
         Context { state: &self.state, known: self.on.known, now: self.on.now, crypto: self.on.crypto }
     }
 
-    pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> Drafted {
+    pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> DraftResult {
         let (_, mut changes) = decision.judge(&self.context())?;
         // Only a promotion by hand accepts credentials that a lesser role could have chosen.
         changes.retain(|change| !matches!(change, Change::Put(cell, _) if cell.collection == Exposure::COLLECTION));
@@ -54,8 +55,8 @@ impl Draft<'_> {
     }
 
     /// Makes a change, followed by its mark if it is a restriction.
-    pub fn write(&mut self, change: Change) -> Drafted {
-        let mark = change.cell().filter(|cell| MARKED.contains(&cell.collection)).map(AppliedMark::id);
+    pub fn write(&mut self, change: Change) -> DraftResult {
+        let mark = change.cell().filter(|cell| MARKED_COLLECTIONS.contains(&cell.collection)).map(AppliedMark::id);
         let is_restriction = matches!(&change, Change::Put(_, value) if *value != status::reinstated());
         let replica = ReplicaId { node: self.state.identity.node, incarnation: self.state.identity.incarnation };
         let stamp = Hlc::at(self.state.read.wall);
@@ -97,8 +98,8 @@ impl Draft<'_> {
 
     /// Records the access that the files grant. Returns the part of it that an administrator has withdrawn, and the
     /// access that only an administrator has granted.
-    pub fn merge_access(&mut self, wanted: &Names, current: &Names) -> (Names, Names) {
-        let (mut withdrawn, mut added) = (Names::new(), Names::new());
+    pub fn merge_access(&mut self, wanted: &NameSet, current: &NameSet) -> (NameSet, NameSet) {
+        let (mut withdrawn, mut added) = (NameSet::new(), NameSet::new());
         if !self.overwrites() && !self.is_foreign {
             withdrawn = &(&self.record.granted | &self.record.withdrawn) - current;
             added = &(current - &self.record.granted) - wanted;
@@ -114,7 +115,7 @@ impl Draft<'_> {
         wanted: &T,
         current: Option<&T>,
         show: impl Fn(&T) -> Fields,
-    ) -> Drafted<T> {
+    ) -> DraftResult<T> {
         // Values that look the same in the files can differ in internal fields.
         let recorded =
             self.record.applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
@@ -219,8 +220,8 @@ fn remove_other_members(patch: &mut Fields, current: &Fields) {
 }
 
 /// Reads a field that lists names.
-pub(super) fn names(fields: &Fields, field: &'static str) -> Result<Names, Invalid> {
-    let list = fields.get(field).map_or(Ok(Names::new()), |list| serde_json::from_value(list.clone()));
+pub(super) fn names(fields: &Fields, field: &'static str) -> Result<NameSet, Invalid> {
+    let list = fields.get(field).map_or(Ok(NameSet::new()), |list| serde_json::from_value(list.clone()));
     list.map_err(|_| Invalid::new(field, "must be a list of names, in brackets"))
 }
 

@@ -20,11 +20,11 @@ use zeroize::Zeroizing;
 
 pub use objects::{export, managed_by};
 pub use plan::plan;
-pub use release::{ReleaseObjects, Released};
+pub use release::{ReleaseObjects, ReleaseSelection};
 
 use super::SectionUpdate;
-use crate::ask::{Actor, Context, Decided, Decision, Details, Refusal};
 use crate::fault::Invalid;
+use crate::request::{Actor, AuditDetails, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, Permission, View};
 
 /// The most objects in one configuration.
@@ -220,14 +220,14 @@ impl Decision for ApplySteps {
         self.run.configuration.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
+    fn details(&self, _: &View) -> AuditDetails {
         let describe = |(object, digest): &(Object, String)| {
             format!("{} {} {}", digest.split(':').next().unwrap_or_default(), object.kind.name(), object.name)
         };
-        Details::from_iter([("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))])
+        AuditDetails::from_iter([("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         Run::check_name(&self.run.configuration)?;
         // A question receives only one password hash from the node.
         let passwords = self.steps.iter().filter(|(object, _)| users::has_password(object)).count();

@@ -6,13 +6,16 @@ use serde_json::{Value as Json, json};
 use super::{Fields, apps, settings};
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    ClaimTypes, Claims, Client, Group, Member, ObjectKind, OwnClaims, Ownership, Profile, Scope, View, name,
+    ClaimTypes, Claims, Client, CollectionValue, CustomClaims, Group, ObjectKind, Ownership, Profile, Scope, View,
+    name,
 };
 
 /// The key of the object that has this name, or that would be created with it.
 pub(super) fn key(state: &View, kind: ObjectKind, typed: &str) -> String {
     match kind {
-        ObjectKind::User => state.find_named(typed).map_or_else(|| name::form(typed), |key| key.to_string()),
+        ObjectKind::User => {
+            state.find_named(typed).map_or_else(|| name::normalize_name(typed), |key| key.to_string())
+        }
         ObjectKind::Group => state.group_key(typed).to_owned(),
         ObjectKind::Scope | ObjectKind::Settings | ObjectKind::App => typed.to_owned(),
     }
@@ -20,7 +23,7 @@ pub(super) fn key(state: &View, kind: ObjectKind, typed: &str) -> String {
 
 /// The key that a new object with this name would get.
 pub(super) fn new_key(kind: ObjectKind, typed: &str) -> String {
-    if kind == ObjectKind::User { name::form(typed) } else { typed.to_owned() }
+    if kind == ObjectKind::User { name::normalize_name(typed) } else { typed.to_owned() }
 }
 
 /// The identity of an object; `None` if it does not exist. Groups, scopes and the policies have an empty one, and
@@ -44,7 +47,7 @@ pub fn managed_by(state: &View, kind: ObjectKind, key: &str) -> Vec<String> {
 }
 
 /// The existing objects that a configuration owns.
-pub(super) fn owned(state: &View, configuration: &str) -> impl Iterator<Item = (ObjectKind, String)> {
+pub(super) fn owned_objects(state: &View, configuration: &str) -> impl Iterator<Item = (ObjectKind, String)> {
     let records = state.ids(Ownership::COLLECTION, "").filter_map(|id| Ownership::parse(id));
     let own = records.filter(move |(kind, key, owner)| {
         (*owner == configuration || mutants::on(Mutant::ApplyIgnoresOwner))
@@ -115,8 +118,8 @@ pub(super) fn fields_of(value: &impl Serialize) -> Fields {
 /// Replaces the stored lists and their types with the values that apps receive.
 fn with_typed_claims(mut fields: Fields, claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Fields {
     if let Some(values) = claims {
-        let own = OwnClaims { group: None, values, types };
-        let typed = values.keys().filter_map(|name| Some((name.clone(), own.told(name)?)));
+        let own = CustomClaims { group: None, values, types };
+        let typed = values.keys().filter_map(|name| Some((name.clone(), own.json_value(name)?)));
         fields.insert("claims".to_owned(), Json::Object(typed.collect()));
     }
     fields.retain(|field, value| field != "claim_types" && !value.as_object().is_some_and(Fields::is_empty));

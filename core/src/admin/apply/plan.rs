@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
-use super::draft::{Names, names};
-use super::objects::{describe, identity, key, owned};
+use super::draft::{NameSet, names};
+use super::objects::{describe, identity, key, owned_objects};
 use super::settings::POLICIES;
 use super::{Action, Fields, MAX_OBJECTS, MAX_PROBLEMS, Object, Plan, Problem, Run, apps, step};
-use crate::ask::{Actor, Context, Refusal, Stop};
 use crate::fault::Invalid;
+use crate::request::{Actor, Context, EarlyExit, Refusal};
 use crate::state::{ObjectKind, View};
 
 /// The scopes that need no definition.
@@ -38,7 +38,7 @@ pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Ref
             plan.problems.push(problem(Some(index), object, Refusal::invalid("name", text)));
         }
     }
-    let owned: Keys = owned(on.state, &run.configuration).collect();
+    let owned: Keys = owned_objects(on.state, &run.configuration).collect();
     let dropped: Keys = &owned - &listed;
     let removals: Vec<Object> = dropped.iter().map(|(kind, key)| Object::new(*kind, key, None)).collect();
     order.extend(removals.iter().map(|object| (None, object)));
@@ -48,16 +48,16 @@ pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Ref
         if plan.problems.len() >= MAX_PROBLEMS {
             break;
         }
-        let references = check_references(&state, object, &listed, &dropped).map_err(Stop::Refused);
+        let references = check_references(&state, object, &listed, &dropped).map_err(EarlyExit::Refused);
         match references.and_then(|()| step::compute(&Context { state: &state, ..*on }, run, object, true)) {
             Ok((step, after, _)) => {
                 state = after;
                 plan.steps.extend((step.action != Action::None || !step.notes.is_empty()).then_some((index, step)));
             }
-            Err(Stop::Refused(refusal) | Stop::Punished(refusal, _) | Stop::Missing(_, refusal)) => {
+            Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
                 plan.problems.push(problem(index, object, refusal));
             }
-            Err(Stop::Work(_)) => return Err(Refusal::invalid("objects", "this change cannot be planned")),
+            Err(EarlyExit::Work(_)) => return Err(Refusal::invalid("objects", "this change cannot be planned")),
         }
     }
     plan.mass_removals = mass_removals(&plan, &owned, dropped.len() > 1 && dropped == owned);
@@ -90,7 +90,7 @@ fn references(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static str, Ob
     let scopes = fields.get("scope").and_then(Json::as_str).filter(|_| !fields.contains_key("mcp_resource"));
     let scopes = scopes.unwrap_or_default().split_whitespace().filter(|scope| !STANDARD_SCOPES.contains(scope));
     let listed_in = |field, kind| names(fields, field).map(|names| (field, kind, names));
-    let lists: Vec<(&'static str, ObjectKind, Names)> = match kind {
+    let lists: Vec<(&'static str, ObjectKind, NameSet)> = match kind {
         ObjectKind::User => vec![listed_in("groups", ObjectKind::Group)?],
         ObjectKind::App => vec![
             ("for", ObjectKind::Group, apps::allowed_groups(fields)?.unwrap_or_default()),
@@ -101,8 +101,9 @@ fn references(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static str, Ob
         ObjectKind::Settings => vec![listed_in("two_factor_groups", ObjectKind::Group)?],
         ObjectKind::Scope | ObjectKind::Group => Vec::new(),
     };
-    let each =
-        |(field, kind, names): (&'static str, ObjectKind, Names)| names.into_iter().map(move |it| (field, kind, it));
+    let each = |(field, kind, names): (&'static str, ObjectKind, NameSet)| {
+        names.into_iter().map(move |it| (field, kind, it))
+    };
     Ok(lists.into_iter().flat_map(each).collect())
 }
 

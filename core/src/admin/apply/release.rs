@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::objects::{key, owned};
+use super::objects::{key, owned_objects};
 use super::step::listed_record_id;
 use super::{MAX_BATCH_STEPS, Run};
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, View};
 
 /// Releases objects from a configuration. The records of deleted objects stay, because they keep the files from
@@ -20,7 +20,7 @@ pub struct ReleaseObjects {
 
 /// The objects that one write releases.
 #[derive(Debug)]
-pub struct Released {
+pub struct ReleaseSelection {
     /// Their kinds and keys.
     pub objects: Vec<(ObjectKind, String)>,
     /// Whether the request must be repeated for further objects.
@@ -29,15 +29,16 @@ pub struct Released {
 
 impl ReleaseObjects {
     /// What the request would release in this state.
-    pub fn select(&self, state: &View) -> Released {
+    pub fn select(&self, state: &View) -> ReleaseSelection {
         let only = self.object.as_ref().map(|(kind, name)| (*kind, key(state, *kind, name)));
-        let mut all = owned(state, &self.configuration).filter(|it| only.as_ref().is_none_or(|only| only == it));
-        Released { objects: all.by_ref().take(MAX_BATCH_STEPS).collect(), has_more: all.next().is_some() }
+        let mut all =
+            owned_objects(state, &self.configuration).filter(|it| only.as_ref().is_none_or(|only| only == it));
+        ReleaseSelection { objects: all.by_ref().take(MAX_BATCH_STEPS).collect(), has_more: all.next().is_some() }
     }
 }
 
 impl Decision for ReleaseObjects {
-    type Value = Released;
+    type Value = ReleaseSelection;
     type Fault = Refusal;
 
     const NAME: &'static str = "release_configuration";
@@ -46,12 +47,12 @@ impl Decision for ReleaseObjects {
         self.configuration.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let objects = self.select(before).objects.into_iter().map(|(kind, key)| format!("{} {key}", kind.name()));
-        Details::from_iter([("objects".to_owned(), json!(Vec::from_iter(objects)))])
+        AuditDetails::from_iter([("objects".to_owned(), json!(Vec::from_iter(objects)))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Released> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<ReleaseSelection> {
         let name = &self.configuration;
         Run::check_name(name)?;
         let released = self.select(on.state);

@@ -5,10 +5,10 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 
 use super::Fields;
-use super::draft::{Draft, Drafted};
+use super::draft::{Draft, DraftResult};
 use super::objects::fields_of;
 use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
-use crate::ask::{Actor, Change, Refusal};
+use crate::request::{Actor, Change, Refusal};
 use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, StoredSection, View};
 
 /// The one section that is not a [`SectionName`].
@@ -47,7 +47,7 @@ fn without_secrets(settings: &SectionSettings) -> StoredSection {
     }
 }
 
-pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
+pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let object = draft.object;
     let mut update = match object.checked.clone()? {
         Some(update) => update,
@@ -92,7 +92,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     draft.decide(&SaveSettings { updates: vec![update], same_users: draft.run.same_users })
 }
 
-fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
+fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let author = draft.run.actor.user().map(str::to_owned);
     let request = SetPolicies { values: json!(fields), replaces: true, author };
     let stored = |policies| ClusterPolicies { policies, since: Default::default(), author: None };
@@ -102,7 +102,7 @@ fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     draft.decide(&SetPolicies { values: json!(result.policies), ..request })
 }
 
-pub(super) fn remove(draft: &mut Draft<'_>) -> Drafted {
+pub(super) fn remove(draft: &mut Draft<'_>) -> DraftResult {
     match SectionName::parse(draft.key) {
         Some(section @ SectionName::General(_)) => {
             draft.decide(&RemoveSettings { section })?;

@@ -4,21 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
-use super::draft::{Draft, Drafted, patch, without};
+use super::draft::{Draft, DraftResult, patch, without};
 use super::objects::{self, describe, identity};
 use super::{Action, DENIED_AT, FieldChange, Fields, Object, Run, Step, apps, settings, users};
 use crate::admin::authorize::permissions_for;
-use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutPlain, RemovePlain};
-use crate::ask::{Actor, Change, Context, Refusal};
+use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, Kind, Member, Membership, ObjectKind, Ownership, Scope, SectionName, View, status};
+use crate::request::{Actor, Change, Context, Refusal};
+use crate::state::{
+    Client, CollectionInfo, CollectionValue, Membership, ObjectKind, Ownership, Scope, SectionName, View, status,
+};
 
 type Owners = BTreeMap<String, Ownership>;
 type Effect = (Action, Vec<FieldChange>);
 
-const NOTHING: Effect = (Action::None, Vec::new());
+const NO_EFFECT: Effect = (Action::None, Vec::new());
 /// The identity in the second record of a renamed object, which is stored under the name that the files use. Deleting
 /// the object frees that name, and the record then keeps the files from creating the object again. No object has this
 /// identity, so the record confers no ownership.
@@ -30,7 +32,7 @@ pub(super) fn compute(
     run: &Run,
     object: &Object,
     is_plan: bool,
-) -> Drafted<(Step, View, Vec<Change>)> {
+) -> DraftResult<(Step, View, Vec<Change>)> {
     let (kind, key) = (object.kind, objects::key(on.state, object.kind, &object.name));
     let identity = identity(on.state, kind, &key);
     let owners = identity.as_ref().map(|identity| on.state.owners(kind, &key, identity)).unwrap_or_default();
@@ -54,12 +56,12 @@ pub(super) fn compute(
     let (action, mut changes) = match &fields {
         _ if is_suspended(on.state, kind, &key) && (fields.is_some() || !run.delete) => {
             draft.note("suspended", "");
-            NOTHING
+            NO_EFFECT
         }
         Some(fields) if identity.is_some() => draft.update(fields, &owners)?,
         Some(fields) => draft.create(fields)?,
         None if own.is_some() => draft.remove(&owners)?,
-        None => NOTHING,
+        None => NO_EFFECT,
     };
     if kind == ObjectKind::User && (action == Action::Create || !changes.is_empty()) {
         changes.extend(users::deny_in_advance(&mut draft)?);
@@ -89,26 +91,26 @@ impl Draft<'_> {
         Ownership::id(self.object.kind, self.key, &self.run.configuration)
     }
 
-    fn create(&mut self, fields: &Fields) -> Drafted<Effect> {
+    fn create(&mut self, fields: &Fields) -> DraftResult<Effect> {
         // Deleting with a configuration removes its record, and marks the status of an app.
         let has_record = self.state.value(Ownership::COLLECTION, &self.record_id()).is_some();
         let is_deleted_app = self.object.kind == ObjectKind::App && self.state.is_denied(status::CLIENTS, self.key);
         if (has_record && !self.overwrites()) || (is_deleted_app && !self.may_lift(status::CLIENTS, self.key)) {
             self.note("deleted", "");
-            return Ok(NOTHING);
+            return Ok(NO_EFFECT);
         }
         self.set_fields(fields, None)?;
         // Settings that equal the defaults are not stored.
         if identity(&self.state, self.object.kind, self.key).is_none() {
             self.reset();
-            return Ok(NOTHING);
+            return Ok(NO_EFFECT);
         }
         self.take_ownership()?;
         self.new_secrets = self.object.secrets.keys().cloned().collect();
         Ok((Action::Create, self.difference(&Fields::new(), fields)))
     }
 
-    fn update(&mut self, fields: &Fields, owners: &Owners) -> Drafted<Effect> {
+    fn update(&mut self, fields: &Fields, owners: &Owners) -> DraftResult<Effect> {
         let before = describe(&self.state, self.object.kind, self.key).unwrap_or_default();
         let recorded = self.record.clone();
         self.record.listed_as =
@@ -126,7 +128,7 @@ impl Draft<'_> {
         }
         if !self.is_foreign {
             if self.record == recorded && changes.is_empty() {
-                return Ok(NOTHING);
+                return Ok(NO_EFFECT);
             }
             self.store_record()?;
             return Ok((if changes.is_empty() { Action::Record } else { Action::Update }, changes));
@@ -135,7 +137,7 @@ impl Draft<'_> {
             self.take_ownership()?;
             return Ok((Action::Adopt, changes));
         }
-        let Some(FieldChange { field, .. }) = changes.into_iter().next() else { return Ok(NOTHING) };
+        let Some(FieldChange { field, .. }) = changes.into_iter().next() else { return Ok(NO_EFFECT) };
         let problem = match owners.keys().next() {
             Some(owner) => format!(
                 "differs from the existing value, and the configuration {owner} owns this object: change it there, or \
@@ -150,7 +152,7 @@ impl Draft<'_> {
         Err(Invalid::new(field, problem).into())
     }
 
-    fn set_fields(&mut self, fields: &Fields, before: Option<&Fields>) -> Drafted {
+    fn set_fields(&mut self, fields: &Fields, before: Option<&Fields>) -> DraftResult {
         let (kind, name) = (self.object.kind, self.key.to_owned());
         let secrets: &[&str] = match kind {
             ObjectKind::User => &["password", "password_hash"],
@@ -167,11 +169,11 @@ impl Draft<'_> {
             ObjectKind::User => users::set(self, fields, before),
             ObjectKind::App => apps::set(self, fields),
             ObjectKind::Group => users::set_group(self, fields, before),
-            _ => replacement().map_or(Ok(()), |fields| self.decide(&PutPlain { kind: scopes(), id: name, fields })),
+            _ => replacement().map_or(Ok(()), |fields| self.decide(&PutItem { kind: scopes(), id: name, fields })),
         }
     }
 
-    fn remove(&mut self, owners: &Owners) -> Drafted<Effect> {
+    fn remove(&mut self, owners: &Owners) -> DraftResult<Effect> {
         let (kind, name) = (self.object.kind, self.key.to_owned());
         if owners.len() > 1 && !mutants::on(Mutant::ApplyRemovesShared) {
             self.write(Change::remove::<Ownership>(&self.record_id()))?;
@@ -192,11 +194,11 @@ impl Draft<'_> {
             kind => kind == ObjectKind::App && apps::is_restricted_by_administrator(self),
         };
         match kind {
-            ObjectKind::Scope => self.decide(&RemovePlain { kind: scopes(), id: name })?,
+            ObjectKind::Scope => self.decide(&RemoveItem { kind: scopes(), id: name })?,
             // The remaining memberships belong to administrators or to other configurations.
             ObjectKind::Group if !self.overwrites() && has_member(&self.state, self.key, |_| true) => {
                 self.note("has_members", "");
-                return Ok(NOTHING);
+                return Ok(NO_EFFECT);
             }
             ObjectKind::Group => self.decide(&DeleteGroup { name })?,
             ObjectKind::Settings => settings::remove(self)?,
@@ -210,7 +212,7 @@ impl Draft<'_> {
         Ok((Action::Delete, Vec::new()))
     }
 
-    fn take_ownership(&mut self) -> Drafted {
+    fn take_ownership(&mut self) -> DraftResult {
         if let Some(excess @ 1..) = self.record_id().len().checked_sub(MAX_ID_BYTES) {
             let count = self.key.len().saturating_sub(excess);
             return Err(Invalid::new("name", format!("must be at most {count} characters long")).into());
@@ -221,7 +223,7 @@ impl Draft<'_> {
     }
 
     /// Writes the ownership records, or removes them if the object no longer exists.
-    pub(super) fn store_record(&mut self) -> Drafted {
+    pub(super) fn store_record(&mut self) -> DraftResult {
         let (kind, run, before) = (self.object.kind, self.run, self.on.state);
         let identity = identity(&self.state, kind, self.key);
         self.record.applied.get_or_insert_default();
@@ -311,6 +313,6 @@ fn has_member(state: &View, group: &str, condition: impl Fn(&str) -> bool) -> bo
     all.any(|(user, _)| state.is_member(user, group) && condition(user))
 }
 
-fn scopes() -> &'static Kind {
-    Kind::of(Scope::COLLECTION).expect("scopes are in the table of collections")
+fn scopes() -> &'static CollectionInfo {
+    CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table of collections")
 }

@@ -2,24 +2,24 @@
 
 use serde_json::{Value as Json, json};
 
-use super::draft::{Draft, Drafted, Names, names, patch, without};
+use super::draft::{Draft, DraftResult, NameSet, names, patch, without};
 use super::objects::{group_fields, identity, profile_fields};
 use super::{DENIED_AT, FieldChange, Fields, Object, apps};
-use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, merged};
+use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppDenial, Group, Member, ObjectKind, Profile, status};
+use crate::state::{AppDenial, CollectionValue, Group, ObjectKind, Profile, status};
 
 /// Whether creating the object requires the node to hash a password.
 pub(super) fn has_password(object: &Object) -> bool {
     object.kind == ObjectKind::User && object.secrets.contains_key("password")
 }
 
-pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> Drafted {
+pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
     let profile = without(fields, &["groups", "disabled"]);
     let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
     let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
-    let (stated, current) = (merged("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
+    let (stated, current) = (apply_json_patch("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
     let listed = &draft.record.fields | &profile.keys().cloned().collect();
     let show = |it: &Profile| {
         let mut fields = profile_fields(it);
@@ -42,15 +42,15 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
     set_disabled(draft, disabled)
 }
 
-pub(super) fn set_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> Drafted {
-    let stated: Group = merged("group", json!({}), &json!(fields))?;
+pub(super) fn set_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
+    let stated: Group = apply_json_patch("group", json!({}), &json!(fields))?;
     let result = draft.reconcile(&stated, draft.on.state.get(draft.key), group_fields)?;
     let wanted = if result == stated { fields.clone() } else { group_fields(&result) };
     let fields = before.map_or(Some(json!(wanted)), |before| patch(&wanted, before, |_| true));
     fields.map_or(Ok(()), |fields| draft.decide(&EditGroup { name: draft.key.to_owned(), fields }))
 }
 
-fn add(draft: &mut Draft<'_>, profile: &Fields) -> Drafted {
+fn add(draft: &mut Draft<'_>, profile: &Fields) -> DraftResult {
     let plain = draft.required_secret("password")?.map(|password| zeroize::Zeroizing::new(password.to_owned()));
     let hash = draft.required_secret("password_hash")?.map(|hash| Password::Hash(hash.to_owned()));
     // A plan checks the password without hashing it.
@@ -58,7 +58,7 @@ fn add(draft: &mut Draft<'_>, profile: &Fields) -> Drafted {
     draft.decide(&AddUser {
         name: draft.object.name.clone(),
         profile: json!(profile),
-        groups: Names::new(),
+        groups: NameSet::new(),
         password,
     })?;
     if let Some((password, user)) = plain.zip(draft.state.user(draft.key)) {
@@ -67,10 +67,10 @@ fn add(draft: &mut Draft<'_>, profile: &Fields) -> Drafted {
     Ok(())
 }
 
-fn set_groups(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
+fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     let keys = listed.iter().map(|group| draft.state.group_key(group).to_owned());
-    let (wanted, missing): (Names, Names) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
-    let current: Names = draft.state.groups_of(draft.key).map(str::to_owned).collect();
+    let (wanted, missing): (NameSet, NameSet) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
+    let current: NameSet = draft.state.groups_of(draft.key).map(str::to_owned).collect();
     let (mut withdrawn, added) = draft.merge_access(&wanted, &current);
     if mutants::on(Mutant::ApplyRestoresMembership) {
         withdrawn.clear();
@@ -92,7 +92,7 @@ fn set_groups(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
 
 /// Writes the user's missing denials at the existing apps that the run may change. A new app gets them when it is
 /// created.
-pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> Drafted<Option<FieldChange>> {
+pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> DraftResult<Option<FieldChange>> {
     let (object, run, user) = (draft.object, draft.run, draft.key);
     let (Some(fields), Some(sub)) = (&object.fields, draft.state.user(user).map(|user| user.sub)) else {
         return Ok(None);
@@ -123,7 +123,7 @@ pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
         || state.offboarding_schedule(key).is_some()
 }
 
-pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> Drafted {
+pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> DraftResult {
     if draft.state.is_denied(status::USERS, draft.key) == disabled {
         return Ok(());
     }

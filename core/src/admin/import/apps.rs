@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::groups::Target;
-use super::{AppRecord, Consequence, Pass, Problem, check_same_mapping, subject_in_use, taken};
-use crate::admin::clients::{self, Given, new_client};
-use crate::ask::{Change, Context, Refusal, Stop};
+use super::{AppRecord, Consequence, ImportPass, Problem, check_same_mapping, name_taken, subject_in_use};
+use crate::admin::clients::{self, ClientOptions, new_client};
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
 use crate::mutants::{self, Mutant};
-use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, Member, View};
+use crate::request::{Change, Context, EarlyExit, Refusal};
+use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, View};
 
 /// The kind of an app's marker.
 pub(super) const KIND: &str = "app";
@@ -39,7 +39,7 @@ fn apply(state: &mut View, changes: &[Change], stamp: Hlc) {
     }
 }
 
-impl<'a> Pass<'a> {
+impl<'a> ImportPass<'a> {
     pub(super) fn add_apps(&mut self, apps: &'a [AppRecord]) {
         // Each app is checked against the earlier ones of the batch, which may have created what apps share, such as
         // the salt of pairwise identifiers.
@@ -74,15 +74,15 @@ impl<'a> Pass<'a> {
         // Both fields are stated, so that nothing remains of the rule of a deleted app with this ID.
         let rule = json!({ "for": groups, "second_factor": app.second_factor.then_some("required") });
         let has_secret = client.auth_method.has_secret();
-        let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_of_given(secret).is_ok());
-        let given = Given { id: Some(id.to_owned()), secret, rule };
+        let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_custom_secret(secret).is_ok());
+        let given = ClientOptions { id: Some(id.to_owned()), secret, rule };
         let mut changes = match clients::create(on, &client, &given) {
             Ok((_, changes)) => changes,
-            Err(Stop::Refused(Refusal::Exists { .. })) => return Err(taken(KIND, id)),
-            Err(Stop::Refused(refusal) | Stop::Punished(refusal, _) | Stop::Missing(_, refusal)) => {
+            Err(EarlyExit::Refused(Refusal::Exists { .. })) => return Err(name_taken(KIND, id)),
+            Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
                 return Err(refusal.into());
             }
-            Err(Stop::Work(_)) => {
+            Err(EarlyExit::Work(_)) => {
                 return Err(Problem("this app cannot be imported: skip it, and add it later".into()));
             }
         };
@@ -124,7 +124,7 @@ impl<'a> Pass<'a> {
         changes: &mut Vec<Change>,
     ) -> Result<Option<Invalid>, Problem> {
         let Some(hash) = &app.secret_hash else {
-            let unusable = app.secret.as_ref().and_then(|secret| clients::hash_of_given(secret).err());
+            let unusable = app.secret.as_ref().and_then(|secret| clients::hash_custom_secret(secret).err());
             return Ok(Some(match unusable {
                 Some(_) => Invalid::new("client_secret", "the secret is too short, too long or not printable ASCII"),
                 None => Invalid::new("client_secret", "the files contain no secret for it"),

@@ -7,38 +7,38 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Options, RecordError, Records, Selection, UserRecord, subject_in_use};
 use crate::config::MAX_IMPORT_SHARED_EMAIL;
 use crate::state::SubjectOwner;
-use crate::state::name::form;
+use crate::state::name::normalize_name;
 
 /// Values that must be unique, each with the location of its first record.
-type Seen = BTreeMap<String, String>;
+type FirstLocations = BTreeMap<String, String>;
 
 /// Finds duplicates, references to records that are not listed, and options that match no record.
-pub struct Consistency<'a> {
+pub struct ConsistencyChecker<'a> {
     options: &'a Options,
     errors: Vec<RecordError>,
     scopes: BTreeSet<String>,
-    users: Names,
-    groups: Names,
-    apps: Names,
-    subjects: Seen,
-    passkeys: Seen,
+    users: NameIndex,
+    groups: NameIndex,
+    apps: NameIndex,
+    subjects: FirstLocations,
+    passkeys: FirstLocations,
     /// The number of users with each email address.
     emails: BTreeMap<String, usize>,
 }
 
 /// The names of the records of one kind.
 #[derive(Default)]
-struct Names {
+struct NameIndex {
     /// The names in the source, as the options spell them.
-    listed: Seen,
+    listed: FirstLocations,
     /// The names here.
-    assigned: Seen,
+    assigned: FirstLocations,
     /// The names that other records refer to.
-    referenced: Seen,
+    referenced: FirstLocations,
 }
 
 /// Adds a value. If it is not new, returns the location of its first record.
-fn repeated<'a>(seen: &'a mut Seen, value: String, location: &str) -> Option<&'a str> {
+fn earlier_location<'a>(seen: &'a mut FirstLocations, value: String, location: &str) -> Option<&'a str> {
     match seen.entry(value) {
         Entry::Occupied(first) => Some(first.into_mut()),
         Entry::Vacant(new) => {
@@ -48,18 +48,18 @@ fn repeated<'a>(seen: &'a mut Seen, value: String, location: &str) -> Option<&'a
     }
 }
 
-fn duplicate(what: &str, name: &str, first: &str) -> String {
+fn duplicate_error(what: &str, name: &str, first: &str) -> String {
     format!("the {what} {name:?} also occurs in {first}: remove or rename one of the two records")
 }
 
-impl Names {
+impl NameIndex {
     /// Adds a record by its name in the source, and by its name here unless it is skipped.
     fn add(&mut self, what: &str, name: &str, here: Option<String>, location: &str) -> Option<String> {
-        if let Some(first) = repeated(&mut self.listed, name.to_owned(), location) {
-            return here.map(|_| duplicate(what, name, first));
+        if let Some(first) = earlier_location(&mut self.listed, name.to_owned(), location) {
+            return here.map(|_| duplicate_error(what, name, first));
         }
         let here = here?;
-        repeated(&mut self.assigned, here.clone(), location).map(|first| duplicate(what, &here, first))
+        earlier_location(&mut self.assigned, here.clone(), location).map(|first| duplicate_error(what, &here, first))
     }
 
     fn refer<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, location: &str) {
@@ -81,18 +81,18 @@ impl Names {
     }
 }
 
-impl<'a> Consistency<'a> {
+impl<'a> ConsistencyChecker<'a> {
     /// A check that has seen no records yet.
-    pub fn new(options: &'a Options) -> Consistency<'a> {
-        Consistency {
+    pub fn new(options: &'a Options) -> ConsistencyChecker<'a> {
+        ConsistencyChecker {
             options,
             errors: Vec::new(),
             scopes: BTreeSet::new(),
-            users: Names::default(),
-            groups: Names::default(),
-            apps: Names::default(),
-            subjects: Seen::new(),
-            passkeys: Seen::new(),
+            users: NameIndex::default(),
+            groups: NameIndex::default(),
+            apps: NameIndex::default(),
+            subjects: FirstLocations::new(),
+            passkeys: FirstLocations::new(),
             emails: BTreeMap::new(),
         }
     }
@@ -101,7 +101,7 @@ impl<'a> Consistency<'a> {
     pub fn add(&mut self, records: &Records) {
         let Options { groups, apps, .. } = self.options;
         for (name, _) in &records.scopes {
-            let error = (!self.scopes.insert(name.clone())).then(|| duplicate("scope", name, "scopes"));
+            let error = (!self.scopes.insert(name.clone())).then(|| duplicate_error("scope", name, "scopes"));
             self.report("scopes", error);
         }
         for group in &records.groups {
@@ -129,7 +129,7 @@ impl<'a> Consistency<'a> {
 
     fn add_user(&mut self, user: &UserRecord) {
         let location = &user.location;
-        let here = self.options.username(&user.name).map(form);
+        let here = self.options.username(&user.name).map(normalize_name);
         let is_skipped = here.is_none();
         let error = self.users.add("user", &self.options.user_key(&user.name), here, location);
         self.report(location, error);
@@ -140,20 +140,23 @@ impl<'a> Consistency<'a> {
         self.apps.refer(user.denied_apps.iter().chain(user.app_subjects.keys()), location);
         let subjects = user.sub.iter().chain(user.app_subjects.values()).map(|sub| SubjectOwner::id(sub));
         for sub in subjects.collect::<BTreeSet<_>>() {
-            let first = repeated(&mut self.subjects, sub.clone(), location);
+            let first = earlier_location(&mut self.subjects, sub.clone(), location);
             let error = first.map(|first| {
                 format!("the subject identifier {sub:?} also occurs in {first}: skip one user with --skip-user")
             });
             self.report(location, error);
         }
         for passkey in &user.passkeys {
-            let first =
-                repeated(&mut self.passkeys, passkey.credential_id.trim_end_matches('=').to_owned(), location);
+            let first = earlier_location(
+                &mut self.passkeys,
+                passkey.credential_id.trim_end_matches('=').to_owned(),
+                location,
+            );
             let error = first.map(|first| format!("a passkey also occurs in {first}: remove one of the two"));
             self.report(location, error);
         }
         let Some(email) = user.profile["email"].as_str() else { return };
-        let count = self.emails.entry(form(email)).or_default();
+        let count = self.emails.entry(normalize_name(email)).or_default();
         *count += 1;
         let error = (*count == MAX_IMPORT_SHARED_EMAIL + 1).then(|| {
             format!("more than {MAX_IMPORT_SHARED_EMAIL} users have the email address {email:?}: remove it from them")

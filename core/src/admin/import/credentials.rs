@@ -3,12 +3,12 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-use super::{Consequence, Pass, PasskeyRecord, Problem, TotpRecord, UserRecord};
-use crate::ask::Change;
+use super::{Consequence, ImportPass, PasskeyRecord, Problem, TotpRecord, UserRecord};
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
 use crate::login::imported::{self, Passkeys, SourcePasskey, SourceTotp};
 use crate::mutants::{self, Mutant};
+use crate::request::Change;
 use crate::state::{Capability, Credential, FactorResets, Profile, Sub};
 
 /// The longest plain password, in bytes, which is the most that a node hashes.
@@ -37,7 +37,7 @@ fn source_passkey(passkey: &PasskeyRecord) -> SourcePasskey<'_> {
     }
 }
 
-impl Pass<'_> {
+impl ImportPass<'_> {
     pub(super) fn credentials(
         &mut self,
         position: usize,

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Consequence, GroupRecord, Pass, Problem, check_same_mapping};
-use crate::admin::merged;
-use crate::ask::Change;
+use super::{Consequence, GroupRecord, ImportPass, Problem, check_same_mapping};
+use crate::admin::apply_json_patch;
+use crate::request::Change;
 use crate::state::text::check_name;
-use crate::state::{AppRule, Claimant, Client, Group, ImportMarker, Member, Namespace, Plain, Scope, View};
+use crate::state::{
+    AppRule, Claimant, Client, CollectionValue, CrudCollection, Group, ImportMarker, Namespace, Scope, View,
+};
 
 /// The kind of a group's marker.
 pub(super) const KIND: &str = "group";
@@ -40,7 +42,7 @@ fn apps_by_group(state: &View) -> AppsByGroup<'_> {
     apps
 }
 
-impl<'a> Pass<'a> {
+impl<'a> ImportPass<'a> {
     pub(super) fn add_scopes(&mut self, scopes: &[(String, String)]) {
         for (name, description) in scopes {
             let outcome = self.add_scope(name, description);
@@ -92,7 +94,7 @@ impl<'a> Pass<'a> {
         }
         let key = mapped.unwrap_or(name);
         check_name("group", key)?;
-        let group: Group = merged("group", json!({}), &record.profile)?;
+        let group: Group = apply_json_patch("group", json!({}), &record.profile)?;
         self.check_group_name(key, mapped.is_some())?;
         if state.get::<Group>(key).is_some() || self.new_groups.contains(key) {
             self.report.groups.existing += 1;

@@ -11,7 +11,7 @@ mod records;
 mod report;
 mod users;
 
-pub use consistency::Consistency;
+pub use consistency::ConsistencyChecker;
 pub use records::{AppRecord, GroupRecord, Options, PasskeyRecord, Records, Selection, TotpRecord, UserRecord};
 pub use report::{Consequence, Counts, Notice, RecordError, Report};
 
@@ -19,11 +19,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::config::MAX_IMPORT_BATCH;
 use crate::fault::Invalid;
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::text::check_name;
-use crate::state::{Collection, ImportMarker, Member, NameCollision, NameFault, View};
+use crate::state::{Collection, CollectionValue, ImportMarker, NameCollision, NameFault, View};
 
 /// Writes a batch of records, or nothing if any of them has an error.
 pub struct Import {
@@ -36,7 +36,7 @@ pub struct Import {
 }
 
 /// One pass over a batch, which collects its report and its changes.
-struct Pass<'a> {
+struct ImportPass<'a> {
     on: &'a Context<'a>,
     options: &'a Options,
     /// Whether this is the plan of one batch of several, for which the earlier batches are not written yet.
@@ -77,15 +77,15 @@ impl Import {
         Ok(self.pass(on, self.is_partial)?.report)
     }
 
-    fn pass<'a>(&'a self, on: &'a Context<'a>, assumes_earlier_batches: bool) -> Result<Pass<'a>, Invalid> {
+    fn pass<'a>(&'a self, on: &'a Context<'a>, assumes_earlier_batches: bool) -> Result<ImportPass<'a>, Invalid> {
         let Import { options, records, is_partial } = self;
         check_name("source", &options.source)?;
         if records.count() > MAX_IMPORT_BATCH {
             return Err(Invalid::new("records", format!("must contain at most {MAX_IMPORT_BATCH} items")));
         }
-        let mut consistency = Consistency::new(options);
+        let mut consistency = ConsistencyChecker::new(options);
         consistency.add(records);
-        let mut pass = Pass {
+        let mut pass = ImportPass {
             on,
             options,
             assumes_earlier_batches,
@@ -116,7 +116,7 @@ impl Decision for Import {
     }
 
     /// The names of the users, groups and apps that the batch writes.
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let Import { options, records, .. } = self;
         let is_new = |kind, name: &str| !options.has_marker(before, kind, name);
         let groups = records.groups.iter().map(|group| &group.name);
@@ -129,13 +129,13 @@ impl Decision for Import {
             ("apps", apps.map(|id| options.apps.mapped(id).to_owned()).collect::<Vec<_>>()),
         ];
         let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-        let mut details: Details = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect();
+        let mut details: AuditDetails = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect();
         details.extend(options.administrators.then(|| ("administrators".to_owned(), json!(true))));
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Report> {
-        let Pass { report, changes, .. } = self.pass(on, false)?;
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Report> {
+        let ImportPass { report, changes, .. } = self.pass(on, false)?;
         if let Some(RecordError { location, message }) = report.errors.first() {
             return Err(Invalid::new(location.clone(), message.clone()).into());
         }
@@ -168,7 +168,7 @@ impl Options {
     }
 }
 
-impl Pass<'_> {
+impl ImportPass<'_> {
     fn mark(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), Problem> {
         self.changes.push(Change::put(self.options.marker_id(kind, identity), marker)?);
         Ok(())
@@ -197,8 +197,8 @@ impl Pass<'_> {
 impl From<NameFault> for Problem {
     fn from(fault: NameFault) -> Problem {
         match fault {
-            NameFault::Taken(namespace, name) => taken(namespace.noun(), &name),
-            NameFault::Collision(NameCollision::Group(key)) => taken(groups::KIND, &key),
+            NameFault::Taken(namespace, name) => name_taken(namespace.noun(), &name),
+            NameFault::Collision(NameCollision::Group(key)) => name_taken(groups::KIND, &key),
             NameFault::Collision(NameCollision::Address(name)) => Problem(format!(
                 "the username {name:?} is another user's verified email address: choose another name with \
                  --map-user OLD=NEW, or leave it out with --skip-user"
@@ -209,7 +209,7 @@ impl From<NameFault> for Problem {
 }
 
 /// The error for a name that is taken.
-fn taken(what: &str, name: &str) -> Problem {
+fn name_taken(what: &str, name: &str) -> Problem {
     Problem(format!(
         "the {what} {name:?} already exists here: choose another name with --map-{what} OLD=NEW, or leave it out \
          with --skip-{what}"
@@ -229,3 +229,7 @@ fn check_same_mapping(what: &str, mapped: Option<&str>, earlier: Option<&str>) -
 fn subject_in_use(subject: &str) -> Problem {
     Problem(format!("a user has or had the subject identifier {subject:?}: skip this record"))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::ConsistencyChecker as Consistency;

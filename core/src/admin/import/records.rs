@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 use zeroize::Zeroizing;
 
-use crate::state::name::form;
+use crate::state::name::normalize_name;
 
 /// How records are imported. The keys of the maps and the names to skip are names in the source.
 #[derive(Clone, Debug, Default)]
@@ -143,7 +143,11 @@ pub struct PasskeyRecord {
 impl Options {
     /// The spelling by which the options refer to a user.
     pub(super) fn user_key(&self, name: &str) -> String {
-        if self.users.map.contains_key(name) || self.users.skip.contains(name) { name.to_owned() } else { form(name) }
+        if self.users.map.contains_key(name) || self.users.skip.contains(name) {
+            name.to_owned()
+        } else {
+            normalize_name(name)
+        }
     }
 
     /// The name of a user here, before normalization. `None` if the user is skipped.

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use super::groups::Target;
-use super::{Consequence, Options, Pass, Problem, UserRecord, apps, check_same_mapping};
-use crate::admin::access::check_obeyed;
-use crate::admin::merged;
-use crate::ask::Change;
+use super::{Consequence, ImportPass, Options, Problem, UserRecord, apps, check_same_mapping};
+use crate::admin::access::check_enforced;
+use crate::admin::apply_json_patch;
 use crate::login::imported::{self, SourceSubjects};
 use crate::mutants::{self, Mutant};
-use crate::state::name::{self, form};
+use crate::request::Change;
+use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
 use crate::state::{
-    AppDenial, Claimant, Client, FormerSubjects, Group, ImportMarker, Member, Membership, NameCollision, NameFault,
-    Namespace, Profile, Sub, SubjectOwner, SubjectUse, View,
+    AppDenial, Claimant, Client, CollectionValue, FormerSubjects, Group, ImportMarker, Membership, NameCollision,
+    NameFault, Namespace, Profile, Sub, SubjectOwner, SubjectUse, View,
 };
 
 /// The kinds of a user's marker: for a user whom the source identifies by `sub`, and for one who has only a name.
@@ -25,30 +25,30 @@ const BY_NAME: &str = "user";
 /// The ID of the marker that an earlier import wrote for this user, who may have had no `sub` then.
 fn earlier_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
     let by_sub = user.sub.iter().map(|sub| options.marker_id(BY_SUB, &SubjectOwner::id(sub)));
-    let mut ids = by_sub.chain([options.marker_id(BY_NAME, &form(&user.name))]);
+    let mut ids = by_sub.chain([options.marker_id(BY_NAME, &normalize_name(&user.name))]);
     ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some())
         .filter(|_| !mutants::on(Mutant::ImportRestoresUser) || state.user(&user.name).is_some())
 }
 
 /// The login name of a user whom the import creates.
 pub(super) fn new_name(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
-    options.username(&user.name).filter(|_| earlier_marker(state, options, user).is_none()).map(form)
+    options.username(&user.name).filter(|_| earlier_marker(state, options, user).is_none()).map(normalize_name)
 }
 
 fn email_hash(user: &UserRecord) -> Option<u64> {
-    let hash = blake3::hash(form(user.profile["email"].as_str()?).as_bytes());
+    let hash = blake3::hash(normalize_name(user.profile["email"].as_str()?).as_bytes());
     Some(u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])))
 }
 
 /// The profile, normalized as for any new user.
 fn profile_of(user: &UserRecord, typed: &str, login_name: &str) -> Result<Profile, Problem> {
-    let mut profile: Profile = merged("user", json!({}), &user.profile)?;
+    let mut profile: Profile = apply_json_patch("user", json!({}), &user.profile)?;
     profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
-    profile.name = profile.name.or_else(|| Some(name::spelled(typed)).filter(|shown| shown != login_name));
+    profile.name = profile.name.or_else(|| Some(name::display_form(typed)).filter(|shown| shown != login_name));
     Ok(profile)
 }
 
-impl<'a> Pass<'a> {
+impl<'a> ImportPass<'a> {
     pub(super) fn add_users(&mut self, users: &'a [UserRecord]) {
         let (state, options) = (self.on.state, self.options);
         for (position, user) in users.iter().enumerate() {
@@ -83,7 +83,8 @@ impl<'a> Pass<'a> {
             profile.email_verified = profile.email_verified.filter(|is_verified| !is_verified);
         }
         if let Some(address) = profile.verified_address()
-            && (!self.verified_addresses.insert(form(address)) || state.is_address_of_another(address, &name))
+            && (!self.verified_addresses.insert(normalize_name(address))
+                || state.is_address_of_another(address, &name))
         {
             consequences.push(Consequence::SharedEmail);
         }
@@ -101,9 +102,11 @@ impl<'a> Pass<'a> {
         let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), ..ImportMarker::default() };
         match &user.sub {
             Some(former) => self.mark(BY_SUB, &SubjectOwner::id(former), &marker)?,
-            None => {
-                self.mark(BY_NAME, &form(&user.name), &ImportMarker { email_hash: email_hash(user), ..marker })?
-            }
+            None => self.mark(
+                BY_NAME,
+                &normalize_name(&user.name),
+                &ImportMarker { email_hash: email_hash(user), ..marker },
+            )?,
         }
         self.report.users.created += 1;
         self.notify(&user.location, &name, consequences);
@@ -114,7 +117,7 @@ impl<'a> Pass<'a> {
     fn add_name_ids(&mut self, profile: &Profile, consequences: &mut Vec<Consequence>) {
         let state = self.on.state;
         for claim in BTreeSet::from_iter(state.name_id_claims()) {
-            let own = BTreeSet::from_iter(profile.claim_values(claim).iter().map(String::as_str).map(form));
+            let own = BTreeSet::from_iter(profile.claim_values(claim).iter().map(String::as_str).map(normalize_name));
             if own.is_empty() {
                 continue;
             }
@@ -191,7 +194,7 @@ impl<'a> Pass<'a> {
         check_name("denied_apps", client)?;
         let id = AppDenial::id(sub, client);
         if self.on.state.value(AppDenial::COLLECTION, &id).is_none() {
-            check_obeyed(self.on.state)?;
+            check_enforced(self.on.state)?;
             self.changes.push(Change::put(id, &AppDenial { user: user.to_owned(), by: "import".to_owned() })?);
         }
         Ok(())
@@ -209,7 +212,8 @@ impl<'a> Pass<'a> {
                  with --skip-user, or name a different source with --source"
             )));
         }
-        let mapped = self.options.users.map.get(&self.options.user_key(&user.name)).map(|mapped| form(mapped));
+        let mapped =
+            self.options.users.map.get(&self.options.user_key(&user.name)).map(|mapped| normalize_name(mapped));
         check_same_mapping("user", mapped.as_deref(), Some(name))?;
         if self.on.state.get::<Sub>(name) != Some(sub) {
             return Ok(());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
 use super::identity::RemoteUser;
-use crate::ask::Context;
+use crate::request::Context;
 use crate::state::{CredentialKind, Requirements, Revocable, SiteOrigin, Validity};
 use crate::time::Wall;
 
@@ -15,7 +15,7 @@ const MAX_COOKIES: usize = 2048;
 /// The users of valid cookies, with the expiry of their sessions. Apart from that expiry, a cookie's validity depends
 /// only on the view, so the owner must use each instance with one view only.
 #[derive(Debug, Default)]
-pub struct Admissions(RwLock<BTreeMap<AdmissionKey, (RemoteUser, Wall)>>);
+pub struct AdmissionCache(RwLock<BTreeMap<AdmissionKey, (RemoteUser, Wall)>>);
 
 /// A hash of a cookie with its app and site. Comparing hashes reveals nothing about the cookies of other users.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +42,7 @@ impl Revocable for CachedCookie {
     }
 }
 
-impl Admissions {
+impl AdmissionCache {
     pub(super) fn get(&self, on: &Context<'_>, key: &AdmissionKey) -> Option<RemoteUser> {
         let cookies = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let (user, expires) = cookies.get(key)?;

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::admissions::{AdmissionKey, Admissions};
+use super::admissions::{AdmissionCache, AdmissionKey};
 use super::cookies::{self, SiteCookie};
 use super::identity::RemoteUser;
 use super::request::{Headers, ProxyRequest};
-use crate::ask::{Context, Outcome, Question, Stop};
-use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, name_in_trail};
+use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
 use crate::mutants::{self, Mutant};
 use crate::oauth::site_sign_in_url;
+use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{Activity, AppProtocol, Client, DataKey, SiteFault, SiteOrigin};
 
 /// [`check`] as a question, for the rare request that needs data from peers.
@@ -134,7 +134,7 @@ impl Question for Check {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Verdict> {
-        check(on, &Admissions::default(), &self.app, self.headers.iter())
+        check(on, &AdmissionCache::default(), &self.app, self.headers.iter())
     }
 }
 
@@ -142,7 +142,7 @@ impl Question for Check {
 /// `admissions` belongs to the view in `on`.
 pub fn check<'a>(
     on: &Context<'_>,
-    admissions: &Admissions,
+    admissions: &AdmissionCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<Verdict> {
@@ -152,7 +152,7 @@ pub fn check<'a>(
 
 fn decide<'a>(
     on: &Context<'_>,
-    admissions: &Admissions,
+    admissions: &AdmissionCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<Verdict> {
@@ -172,9 +172,9 @@ fn decide<'a>(
         return Outcome::answer(Verdict::Refused(CheckResult::CrossOrigin));
     }
     if let Some((user, password)) = app_password {
-        return Outcome::answer(by_password(on, app, client, &user, &password));
+        return Outcome::answer(check_app_password(on, app, client, &user, &password));
     }
-    match by_cookie(on, admissions, (app, client), &site, request) {
+    match check_cookie(on, admissions, (app, client), &site, request) {
         Ok(user) => Outcome::answer(Verdict::Session(user)),
         Err(stop) => stop.outcome(|fault| match fault {
             SiteSessionFault::Unavailable => Verdict::Refused(CheckResult::Unavailable),
@@ -202,9 +202,9 @@ pub(super) fn site_of_app<'a>(
     on: &Context<'a>,
     app: &str,
     request: &ProxyRequest<'_>,
-) -> Result<(SiteOrigin, &'a Client), Stop<CheckResult>> {
+) -> Result<(SiteOrigin, &'a Client), EarlyExit<CheckResult>> {
     let (view, site) = (on.state, current_site(on, request)?);
-    let missing = |result| Stop::Missing(view.newer(DataKey::Client(app.to_owned())), result);
+    let missing = |result| EarlyExit::Missing(view.newer(DataKey::Client(app.to_owned())), result);
     let client = view.app_using(AppProtocol::ForwardAuth, app).ok_or_else(|| missing(CheckResult::UnknownApp))?;
     match view.app_at_site(&site) {
         Ok(owner) if owner == app => Ok((site, client)),
@@ -223,13 +223,13 @@ pub(super) fn current_site(on: &Context<'_>, request: &ProxyRequest<'_>) -> Resu
 }
 
 /// The user in the site's cookie, if they may use the app.
-pub(super) fn by_cookie(
+pub(super) fn check_cookie(
     on: &Context<'_>,
-    admissions: &Admissions,
+    admissions: &AdmissionCache,
     (app, client): (&str, &Client),
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
-) -> Result<RemoteUser, Stop<SiteSessionFault>> {
+) -> Result<RemoteUser, EarlyExit<SiteSessionFault>> {
     let cookie = cookies::session(request, site).ok_or(SiteSessionFault::Invalid)?;
     let key = AdmissionKey::of(app, site, cookie);
     if let Some(user) = admissions.get(on, &key) {
@@ -243,12 +243,12 @@ pub(super) fn by_cookie(
     Ok(user)
 }
 
-fn by_password(on: &Context<'_>, app: &str, client: &Client, typed: &str, password: &str) -> Verdict {
+fn check_app_password(on: &Context<'_>, app: &str, client: &Client, typed: &str, password: &str) -> Verdict {
     let admitted = on.state.check_app_password(app, typed, password, on.now.wall).and_then(|key| {
         Ok(Verdict::AppPassword(RemoteUser::of(on.state, app, client, &key).ok_or(AppPasswordDenial::Wrong)?, key))
     });
     admitted.unwrap_or_else(|denial| match denial {
         AppPasswordDenial::NotReady => Verdict::Refused(CheckResult::Unavailable),
-        denial => Verdict::WrongPassword { user: name_in_trail(on.state, typed), denial },
+        denial => Verdict::WrongPassword { user: audit_user_name(on.state, typed), denial },
     })
 }

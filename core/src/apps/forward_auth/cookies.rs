@@ -9,8 +9,8 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use sha2::{Digest, Sha256};
 
 use super::request::ProxyRequest;
-use crate::ask::Context;
 use crate::config::{MAX_PENDING_COOKIE_BYTES, MAX_RETURN_PATH_BYTES};
+use crate::request::Context;
 use crate::state::SiteOrigin;
 
 const PENDING_MAX_AGE_S: u64 = 3600;
@@ -70,7 +70,7 @@ pub(super) fn session<'a>(request: &ProxyRequest<'a>, site: &SiteOrigin) -> Opti
 }
 
 /// A sign-in that is in progress. Its cookie has a secret, a dot, and the requested path in base64url.
-pub(super) struct Pending {
+pub(super) struct PendingSignIn {
     /// The path and query to return to.
     pub path: String,
     /// Deletes the cookie.
@@ -94,7 +94,7 @@ pub(super) fn begin(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOri
 }
 
 /// The sign-in with this state, if the browser has its secret.
-pub(super) fn pending(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str) -> Option<Pending> {
+pub(super) fn pending(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str) -> Option<PendingSignIn> {
     let prefix = pending_prefix(site);
     request.cookies().find_map(|(name, value)| {
         let id = name.strip_prefix(prefix.as_bytes())?;
@@ -102,7 +102,7 @@ pub(super) fn pending(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str
         let own = state.get(..ID_CHARS).filter(|_| state_of(secret.as_bytes()) == state)?;
         let id = [own, SHARED_ID].into_iter().find(|known| known.as_bytes() == id)?;
         let path = return_path(URL_SAFE_NO_PAD.decode(path).ok().as_deref());
-        Some(Pending { path, deletion: SiteCookie::new(site, [prefix, id].concat(), String::new(), Some(0)) })
+        Some(PendingSignIn { path, deletion: SiteCookie::new(site, [prefix, id].concat(), String::new(), Some(0)) })
     })
 }
 

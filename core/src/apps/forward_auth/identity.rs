@@ -25,12 +25,12 @@ impl RemoteUser {
         let identity = AppIdentity::of(view, client, user)?;
         // An app would read a name with a comma as several groups.
         let names = || identity.groups.iter().copied().filter(|name| !name.contains(','));
-        let (mut groups, lacks_groups) = joined(names());
+        let (mut groups, lacks_groups) = join_names(names());
         if lacks_groups {
             let rules = view.app_rules(id).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten());
             let required: Vec<&str> = rules.filter_map(|key| AppIdentity::group_name(view, client, key)).collect();
             let (first, others): (Vec<&str>, Vec<&str>) = names().partition(|name| required.contains(name));
-            groups = joined(first.into_iter().chain(others)).0;
+            groups = join_names(first.into_iter().chain(others)).0;
         }
         // Names of users and groups cannot contain control characters.
         let printable = |text: &str| text.trim().replace(char::is_control, " ");
@@ -40,7 +40,7 @@ impl RemoteUser {
 }
 
 /// Joins the names that fit, and returns whether any were left out.
-fn joined<'a>(names: impl Iterator<Item = &'a str>) -> (String, bool) {
+fn join_names<'a>(names: impl Iterator<Item = &'a str>) -> (String, bool) {
     let (mut list, mut is_cut) = (String::with_capacity(64), false);
     for name in names {
         let comma = if list.is_empty() { "" } else { "," };

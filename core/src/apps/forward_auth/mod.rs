@@ -9,14 +9,14 @@ mod public;
 mod request;
 mod sign_in;
 
-pub use self::admissions::Admissions;
+pub use self::admissions::AdmissionCache;
 pub use self::check::{Check, CheckResult, Verdict, check};
 pub use self::cookies::SiteCookie;
 pub use self::identity::RemoteUser;
 pub use self::public::{AMBIGUOUS_PATH_PARTS, is_public};
 pub use self::request::{CheckPath, Headers, is_identity_header};
 pub use self::sign_in::{Callback, CallbackResult, ListSite, SignOutAtSite, SiteSignOut, start_sign_in};
-use crate::ask::{Change, Context, Refusal};
+use crate::request::{Change, Context, Refusal};
 use crate::state::{AppOrigin, Client};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
@@ -41,3 +41,7 @@ pub(super) fn prepare(
 pub(super) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
     on.state.origin_entries(id).map(Change::remove::<AppOrigin>).collect()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::AdmissionCache as Admissions;

@@ -2,8 +2,8 @@
 
 use super::check::site_of_app;
 use super::request::ProxyRequest;
-use crate::ask::Context;
 use crate::mutants::{self, Mutant};
+use crate::request::Context;
 
 /// An app may resolve a path that contains one of these, in any case, to another path than the proxy sees. Such a path
 /// is never public, and neither is one with a control character.

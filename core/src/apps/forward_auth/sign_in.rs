@@ -4,14 +4,14 @@ use std::fmt;
 
 use zeroize::Zeroizing;
 
-use super::admissions::Admissions;
-use super::check::{CheckResult, Verdict, by_cookie, current_site, redirect_to_issuer, site_of_app};
+use super::admissions::AdmissionCache;
+use super::check::{CheckResult, Verdict, check_cookie, current_site, redirect_to_issuer, site_of_app};
 use super::cookies::{self, SiteCookie};
 use super::request::{Headers, ProxyRequest};
-use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::login::{Session, SiteBinding, SiteSession};
 use crate::oauth::Form;
-use crate::state::{AppLine, KnownCutoffs, SiteOrigin, list_of, listed_until};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
+use crate::state::{AppLine, KnownCutoffs, SiteOrigin, list_entry_id, listed_until};
 
 /// Exchanges a code for the site's cookie.
 pub struct Callback {
@@ -86,7 +86,7 @@ impl Decision for Callback {
 
     const NAME: &'static str = "forward_auth_callback";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<CallbackResult, CheckResult> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<CallbackResult, CheckResult> {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
         let form = Form::parse(self.query.as_bytes()).map_err(|_| CheckResult::BadRequest)?;
         let field = |name| form.get(name).ok_or(CheckResult::BadRequest);
@@ -101,11 +101,11 @@ impl Decision for Callback {
         let redeemed = (!cookies.is_empty()).then(|| SiteSession::admit(on, binding, code.as_bytes()));
         let admitted = match redeemed {
             Some(Ok(admitted)) => admitted,
-            Some(Err(Stop::Missing(wanted, _))) if !on.known.is_nowhere(&wanted) => {
-                return Err(Stop::Missing(wanted, CheckResult::Unavailable));
+            Some(Err(EarlyExit::Missing(wanted, _))) if !on.known.is_not_found(&wanted) => {
+                return Err(EarlyExit::Missing(wanted, CheckResult::Unavailable));
             }
             // Another tab has signed in, or the user went back in the browser's history.
-            _ if by_cookie(on, &Admissions::default(), (app, client), &site, &request).is_ok() => {
+            _ if check_cookie(on, &AdmissionCache::default(), (app, client), &site, &request).is_ok() => {
                 return Ok((CallbackResult::Continue { location, cookies, listing: None }, Vec::new()));
             }
             _ => return Ok((CallbackResult::Failed(site), Vec::new())),
@@ -149,7 +149,7 @@ impl Question for ListSite {
         let SiteSession { session, app_cutoffs, .. } = &self.admitted;
         let line = AppLine { client: &self.app, sid: session.sid, is_device: false, stays_connected: false };
         let known = KnownCutoffs([&session.known.0[..], &app_cutoffs.0].concat());
-        let (entry, value) = (list_of(session.sub), line.write(on.now.wall, session.expires, &known));
+        let (entry, value) = (list_entry_id(session.sub), line.write(on.now.wall, session.expires, &known));
         let change = Change::Enter { entry, value, expiry: listed_until(session.expires), owner: None };
         Outcome::Done { answer: (), changes: vec![change] }
     }
@@ -161,7 +161,7 @@ impl Decision for SignOutAtSite {
 
     const NAME: &'static str = "sign_out";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<SiteSignOut, CheckResult> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<SiteSignOut, CheckResult> {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
         let site = current_site(on, &request)?;
         let cookie = cookies::session(&request, &site).filter(|_| request.is_deliberate(&site));

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::dn::{AppNames, Dn, Place};
+use super::dn::{AppNames, Dn, TreePosition};
 use super::{LdapResult, ResultCode, check_available};
-use crate::ask::{Context, Decided, Decision, Stop};
-use crate::login::{AppPasswordDenial, LogIn, LoggedIn, LoginFault, Passed, is_app_password};
+use crate::login::{AppPasswordDenial, FirstFactorResult, IssuedSession, LogIn, LoginFault, is_app_password};
 use crate::mutants::{self, Mutant};
 use crate::oauth::secret_matches;
-use crate::state::name::form;
+use crate::request::{Context, Decision, DecisionResult, EarlyExit};
+use crate::state::name::normalize_name;
 use crate::state::{
-    AppProtocol, Client, CredentialKind, DataKey, DenialReason, Group, KnownCutoffs, KnownWrites, Mark, Namespace,
-    Rejection, Requirements, Revocable, Sub, Subject, Validity, View,
+    AppProtocol, Client, CredentialKind, CutoffSubject, DataKey, DenialReason, Group, KnownCutoffs, KnownWrites,
+    Mark, Namespace, Rejection, Requirements, Revocable, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -41,7 +41,7 @@ pub struct Binding {
     app: String,
     /// Distinguishes the app from a later one with the same ID.
     creation: Option<[u8; 16]>,
-    place: Place,
+    place: TreePosition,
     proof: Proof,
 }
 
@@ -101,26 +101,30 @@ impl Bind {
     /// The name in the DN, if this bind checks an account password. Only those can be guessed.
     pub fn guessed_name(&self) -> Option<&str> {
         match &self.dn {
-            Dn::InApp(_, Place::User(name)) if !self.password.is_empty() && !is_app_password(&self.password) => {
+            Dn::InApp(_, TreePosition::User(name))
+                if !self.password.is_empty() && !is_app_password(&self.password) =>
+            {
                 Some(name)
             }
             _ => None,
         }
     }
 
-    fn check_account_password(&self, on: &Context<'_>, app: &str, name: &str) -> Decided<Proof, BindFault> {
+    fn check_account_password(&self, on: &Context<'_>, app: &str, name: &str) -> DecisionResult<Proof, BindFault> {
         let log_in = LogIn { username: name.to_owned(), password: self.password.clone() };
         let (passed, changes) = log_in.judge(on).map_err(|stop| stop.map(BindFault::Login))?;
-        let user: Arc<str> = on.state.meant_user(name);
+        let user: Arc<str> = on.state.resolve_login_name(name);
         let (user, sub) = match (passed, on.state.user(&user)) {
-            (Passed::In(LoggedIn { session, .. }), _) => (session.user.as_str().into(), session.sub),
-            (Passed::Half(_), Some(known)) if mutants::on(Mutant::LdapBindSkipsSecondFactor) => (user, known.sub),
+            (FirstFactorResult::In(IssuedSession { session, .. }), _) => (session.user.as_str().into(), session.sub),
+            (FirstFactorResult::Half(_), Some(known)) if mutants::on(Mutant::LdapBindSkipsSecondFactor) => {
+                (user, known.sub)
+            }
             // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
-            (Passed::Half(_), _) => {
+            (FirstFactorResult::Half(_), _) => {
                 return Err(missing(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword));
             }
         };
-        let cutoffs = on.state.cutoffs(&Subject::of_access(&user, app));
+        let cutoffs = on.state.cutoffs(&CutoffSubject::of_access(&user, app));
         let marks = on.state.known_marks(&Mark::of_access(&user, app));
         Ok((Proof::AccountPassword { user, sub, cutoffs, marks }, changes))
     }
@@ -137,9 +141,9 @@ impl Decision for Bind {
         self.guessed_name().unwrap_or_default().to_owned()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<UnconfirmedBinding, BindFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<UnconfirmedBinding, BindFault> {
         check_available(on.state, on.now).map_err(|_| BindFault::Unavailable)?;
-        let Dn::InApp(app, place @ (Place::Service | Place::User(_))) = &self.dn else {
+        let Dn::InApp(app, place @ (TreePosition::Service | TreePosition::User(_))) = &self.dn else {
             return Err(BindFault::UnknownName.into());
         };
         if self.password.is_empty() {
@@ -148,8 +152,10 @@ impl Decision for Bind {
         let client = on.state.app_using(AppProtocol::Ldap, app);
         let client = client.ok_or_else(|| missing(on, DataKey::Client(app.clone()), BindFault::UnknownName))?;
         let (proof, changes) = match place {
-            Place::User(name) if self.guessed_name().is_some() => self.check_account_password(on, app, name)?,
-            Place::User(name) => {
+            TreePosition::User(name) if self.guessed_name().is_some() => {
+                self.check_account_password(on, app, name)?
+            }
+            TreePosition::User(name) => {
                 let user = on.state.check_app_password(app, name, &self.password, on.now.wall);
                 let user = user.map_err(|denial| refusal(on, app, name, denial))?;
                 (Proof::AppPassword { user, password: self.password.clone() }, Vec::new())
@@ -177,12 +183,14 @@ impl Decision for ConfirmBind {
         self.0.0.app.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Binding, BindFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Binding, BindFault> {
         let UnconfirmedBinding(binding) = &self.0;
         match (binding.check(on.state, on.now.wall), binding.user()) {
             (Ok(_), _) => Ok((binding.clone(), Vec::new())),
             (Err(BindFault::Unavailable), _) => Err(BindFault::Unavailable.into()),
-            (Err(fault), Some(user)) => Err(Stop::Missing(on.state.newer_use(user, &binding.app), fault).of_guess()),
+            (Err(fault), Some(user)) => {
+                Err(EarlyExit::Missing(on.state.newer_use(user, &binding.app), fault).into_failed_guess())
+            }
             (Err(fault), None) => Err(fault.into()),
         }
     }
@@ -195,7 +203,7 @@ impl Revocable for Binding {
         // The other proofs are presented again for each operation.
         let Proof::AccountPassword { user, sub, cutoffs, marks } = &self.proof else { return Ok(()) };
         require.marks(&Mark::of_access(user, &self.app), marks)?;
-        require.cutoffs(&Subject::of_access(user, &self.app), cutoffs)?;
+        require.cutoffs(&CutoffSubject::of_access(user, &self.app), cutoffs)?;
         require.user(user, *sub)
     }
 }
@@ -267,7 +275,7 @@ impl Binding {
         // A sign-in also accepts email addresses, former names and the directory's names. But an app takes the DN for
         // the user's identity, so it must be that of their entry.
         match &self.place {
-            Place::User(name) if named_user(view, client, name).as_ref() != self.user() => {
+            TreePosition::User(name) if named_user(view, client, name).as_ref() != self.user() => {
                 Err(BindFault::UnknownName)
             }
             _ => Ok(client),
@@ -278,27 +286,27 @@ impl Binding {
 /// The key of the user whom an app knows by this normalized name. If the names of several users differ only in case,
 /// the name belongs to the one who has it in normalized form, or else to none of them.
 pub(super) fn named_user(view: &View, client: &Client, name: &str) -> Option<Arc<str>> {
-    view.find_named(name).filter(|key| form(view.name_for_app(Some(client), Namespace::Users, key)) == name)
+    view.find_named(name).filter(|key| normalize_name(view.name_for_app(Some(client), Namespace::Users, key)) == name)
 }
 
 /// Whether the DN with this user's name belongs to them, and not to a user whose name differs only in case.
 pub(crate) fn has_own_dn(view: &View, client: &Client, user: &str) -> bool {
     let name = view.name_for_app(Some(client), Namespace::Users, user);
-    let normalized = form(name);
+    let normalized = normalize_name(name);
     normalized == name || named_user(view, client, &normalized).as_deref() == Some(user)
 }
 
-fn missing(on: &Context<'_>, key: DataKey, fault: BindFault) -> Stop<BindFault> {
-    Stop::Missing(on.state.newer(key), fault)
+fn missing(on: &Context<'_>, key: DataKey, fault: BindFault) -> EarlyExit<BindFault> {
+    EarlyExit::Missing(on.state.newer(key), fault)
 }
 
 /// The password may have been created, or the access granted, on another node a moment ago.
-fn refusal(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> Stop<BindFault> {
-    let user = on.state.meant_user(name);
+fn refusal(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> EarlyExit<BindFault> {
+    let user = on.state.resolve_login_name(name);
     let wanted = on.state.newer_use(&user, app);
     match denial {
-        AppPasswordDenial::Denied(reason) => Stop::Missing(wanted, BindFault::Denied(user, reason)),
-        denial => Stop::Missing(wanted, BindFault::AppPassword(denial)),
+        AppPasswordDenial::Denied(reason) => EarlyExit::Missing(wanted, BindFault::Denied(user, reason)),
+        denial => EarlyExit::Missing(wanted, BindFault::AppPassword(denial)),
     }
 }
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::dn::{Dn, Place};
+use super::dn::{Dn, TreePosition};
 use super::entry::{Entry, Kind};
 use super::filter::Filter;
 use super::index::{Field, Term};
 use super::schema::Attribute;
 use super::tree::Tree;
-use crate::state::name::form;
+use crate::state::name::normalize_name;
 
 /// The rules that an extensible match may name. Groups are not nested, so Active Directory's transitive rule, the last
 /// one, is the same as equality.
@@ -38,7 +38,7 @@ pub(super) enum Condition {
     /// The entry is a group of the user with this key.
     HasMember(Arc<str>),
     /// The entry has this DN.
-    At(Place),
+    At(TreePosition),
     /// The entry's DN has this component.
     InDn(Attribute, String),
 }
@@ -86,12 +86,12 @@ impl Condition {
     pub(super) fn equal(attribute: &[u8], value: &[u8], tree: &Tree<'_>) -> Option<Condition> {
         let (attribute, value) = (Attribute::parse(attribute)?, str::from_utf8(value).ok()?);
         if !attribute.is_dn() {
-            return Some(Condition::Equal(attribute, form(value)));
+            return Some(Condition::Equal(attribute, normalize_name(value)));
         }
         let condition = match (attribute, tree.place_of(Dn::parse(value)?)) {
             (Attribute::EntryDn, place) => place.map(Condition::At),
-            (Attribute::MemberOf, Some(Place::Group(name))) => tree.find_group(&name).map(Condition::MemberOf),
-            (_, Some(Place::User(name))) if attribute.lists_members() => {
+            (Attribute::MemberOf, Some(TreePosition::Group(name))) => tree.find_group(&name).map(Condition::MemberOf),
+            (_, Some(TreePosition::User(name))) if attribute.lists_members() => {
                 tree.find_user(&name).map(|user| Condition::HasMember(user.key))
             }
             _ => None,
@@ -103,7 +103,7 @@ impl Condition {
         // Normalization removes spaces at the ends of a part, but those next to an asterisk are significant.
         let part = |bytes: &[u8]| {
             let text = str::from_utf8(bytes).ok()?;
-            let (inner, space) = (form(text), |is_there| if is_there { " " } else { "" });
+            let (inner, space) = (normalize_name(text), |is_there| if is_there { " " } else { "" });
             let ends_with_space = text.ends_with(' ') && !inner.is_empty();
             Some([space(text.starts_with(' ')), &inner, space(ends_with_space)].concat())
         };
@@ -138,11 +138,12 @@ impl Condition {
             Condition::Present(attribute) => !entry.values(*attribute, tree).is_empty(),
             Condition::Equal(Attribute::ObjectClass, class) => has_class(entry.classes(), class),
             Condition::Equal(attribute, wanted) => {
-                entry.values(*attribute, tree).iter().any(|value| form(&value) == *wanted)
+                entry.values(*attribute, tree).iter().any(|value| normalize_name(&value) == *wanted)
             }
-            Condition::Substrings { attribute, first, middle, last } => {
-                entry.values(*attribute, tree).iter().any(|value| has_parts(&form(&value), first, middle, last))
-            }
+            Condition::Substrings { attribute, first, middle, last } => entry
+                .values(*attribute, tree)
+                .iter()
+                .any(|value| has_parts(&normalize_name(&value), first, middle, last)),
             Condition::MemberOf(group) => matches!(entry, Entry::User(user) if tree.view.is_member(&user.key, group)),
             Condition::HasMember(user) => {
                 matches!(entry, Entry::Group(group) if tree.view.is_member(user, &group.key))
@@ -150,7 +151,7 @@ impl Condition {
             Condition::At(place) => entry.place().as_ref() == Some(place),
             Condition::InDn(attribute, wanted) => entry.dn(tree).split(',').any(|component| {
                 component.split_once('=').is_some_and(|(kind, value)| {
-                    Attribute::parse(kind.as_bytes()) == Some(*attribute) && form(value) == *wanted
+                    Attribute::parse(kind.as_bytes()) == Some(*attribute) && normalize_name(value) == *wanted
                 })
             }),
         })
@@ -185,7 +186,7 @@ impl Condition {
             (Condition::Equal(Attribute::ObjectClass, class), _) => {
                 (!has_class(kind.classes(), class)).then(Vec::new)
             }
-            (Condition::Equal(Attribute::Uid, name) | Condition::At(Place::User(name)), Kind::User) => {
+            (Condition::Equal(Attribute::Uid, name) | Condition::At(TreePosition::User(name)), Kind::User) => {
                 indexed(&[Field::UserName], name)
             }
             // The username stands in for a missing full name.
@@ -197,7 +198,7 @@ impl Condition {
                 indexed(&[Field::UserUuid], uuid)
             }
             (Condition::MemberOf(group), Kind::User) => Some(vec![Lookup::Shared(Term::of(Field::Members, group))]),
-            (Condition::Equal(Attribute::Cn, name) | Condition::At(Place::Group(name)), Kind::Group) => {
+            (Condition::Equal(Attribute::Cn, name) | Condition::At(TreePosition::Group(name)), Kind::Group) => {
                 indexed(&[Field::GroupName], name)
             }
             (Condition::Equal(Attribute::EntryUuid, uuid), Kind::Group) => indexed(&[Field::GroupUuid], uuid),

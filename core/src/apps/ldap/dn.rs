@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use crate::config::MAX_LDAP_DN_BYTES;
-use crate::state::name::form;
+use crate::state::name::normalize_name;
 
 const SUFFIX: &str = "symbolon";
 pub(super) const SERVICE: &str = "service";
@@ -16,14 +16,14 @@ pub enum Dn {
     /// The empty DN, which names the root DSE.
     Root,
     /// A place in the tree of the app with this ID. Neither has to exist.
-    InApp(String, Place),
+    InApp(String, TreePosition),
     /// A DN that no entry can have.
     Foreign,
 }
 
 /// A position in an app's tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum TreePosition {
     /// The app's base DN.
     Base,
     /// The bind account.
@@ -55,18 +55,18 @@ impl Dn {
                 return None;
             }
             let (value, after) = read_value(text)?;
-            rdns.push((kind, form(&value)));
+            rdns.push((kind, normalize_name(&value)));
             rest = after;
         }
         let rdns: Vec<(&str, &str)> = rdns.iter().map(|(kind, value)| (&**kind, &**value)).collect();
         let [below @ .., ("dc", app), ("dc", SUFFIX)] = &rdns[..] else { return Some(Dn::Foreign) };
         let place = match below {
-            [] => Place::Base,
-            [("cn", SERVICE)] => Place::Service,
-            [("ou", PEOPLE)] => Place::People,
-            [("ou", GROUPS)] => Place::Groups,
-            [("uid", name), ("ou", PEOPLE)] => Place::User((*name).to_owned()),
-            [("cn", name), ("ou", GROUPS)] => Place::Group((*name).to_owned()),
+            [] => TreePosition::Base,
+            [("cn", SERVICE)] => TreePosition::Service,
+            [("ou", PEOPLE)] => TreePosition::People,
+            [("ou", GROUPS)] => TreePosition::Groups,
+            [("uid", name), ("ou", PEOPLE)] => TreePosition::User((*name).to_owned()),
+            [("cn", name), ("ou", GROUPS)] => TreePosition::Group((*name).to_owned()),
             _ => return Some(Dn::Foreign),
         };
         Some(Dn::InApp((*app).to_owned(), place))
@@ -107,14 +107,14 @@ impl AppNames {
     }
 
     /// The DN of a place.
-    pub fn dn(&self, place: &Place) -> String {
+    pub fn dn(&self, place: &TreePosition) -> String {
         match place {
-            Place::Base => self.base.clone(),
-            Place::Service => child("cn", SERVICE, &[&self.base]),
-            Place::People => child("ou", PEOPLE, &[&self.base]),
-            Place::Groups => child("ou", GROUPS, &[&self.base]),
-            Place::User(name) => self.user(name),
-            Place::Group(name) => self.group(name),
+            TreePosition::Base => self.base.clone(),
+            TreePosition::Service => child("cn", SERVICE, &[&self.base]),
+            TreePosition::People => child("ou", PEOPLE, &[&self.base]),
+            TreePosition::Groups => child("ou", GROUPS, &[&self.base]),
+            TreePosition::User(name) => self.user(name),
+            TreePosition::Group(name) => self.group(name),
         }
     }
 

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::dn::{AppNames, GROUPS, PEOPLE, Place, SERVICE};
+use super::dn::{AppNames, GROUPS, PEOPLE, SERVICE, TreePosition};
 use super::index::group_uuid;
 use super::schema::{Attribute, GROUP_CLASSES, Selection, USER_CLASSES};
 use super::tree::Tree;
 use super::{PAGED_RESULTS, START_TLS, WHO_AM_I, subschema};
 use crate::apps::identity::subject_for_app;
-use crate::state::name::form;
+use crate::state::name::normalize_name;
 use crate::state::{AppProtocol, Client, Group, Profile, Sub};
 
 /// The selection `+` (RFC 3673), and empty AND and OR filters (RFC 4526).
@@ -80,7 +80,7 @@ pub(super) enum Entry<'a> {
     Root,
     Subschema,
     /// The base entry, the bind account or a container.
-    Fixed(Place),
+    Fixed(TreePosition),
     User(UserEntry<'a>),
     Group(GroupEntry<'a>),
 }
@@ -103,12 +103,12 @@ pub(super) struct GroupEntry<'a> {
 }
 
 impl Entry<'_> {
-    pub(super) fn place(&self) -> Option<Place> {
+    pub(super) fn place(&self) -> Option<TreePosition> {
         match self {
             Entry::Root | Entry::Subschema => None,
             Entry::Fixed(place) => Some(place.clone()),
-            Entry::User(user) => Some(Place::User(form(&user.name))),
-            Entry::Group(group) => Some(Place::Group(form(&group.name))),
+            Entry::User(user) => Some(TreePosition::User(normalize_name(&user.name))),
+            Entry::Group(group) => Some(TreePosition::Group(normalize_name(&group.name))),
         }
     }
 
@@ -126,8 +126,8 @@ impl Entry<'_> {
         match self {
             Entry::Root => &["top"],
             Entry::Subschema => &["top", "subschema"],
-            Entry::Fixed(Place::Base) => &["top", "domain"],
-            Entry::Fixed(Place::Service) => &["top", "applicationProcess"],
+            Entry::Fixed(TreePosition::Base) => &["top", "domain"],
+            Entry::Fixed(TreePosition::Service) => &["top", "applicationProcess"],
             Entry::Fixed(_) => &["top", "organizationalUnit"],
             Entry::User(_) => USER_CLASSES,
             Entry::Group(_) => GROUP_CLASSES,
@@ -136,24 +136,27 @@ impl Entry<'_> {
 
     pub(super) fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> Values {
         Values::Texts(match (self, attribute) {
-            (_, Attribute::ObjectClass) => texts(self.classes().iter().copied()),
-            (_, Attribute::SubschemaSubentry) => texts(tree.root.publishes_schema.then_some(subschema::DN)),
+            (_, Attribute::ObjectClass) => to_strings(self.classes().iter().copied()),
+            (_, Attribute::SubschemaSubentry) => to_strings(tree.root.publishes_schema.then_some(subschema::DN)),
             (Entry::Subschema, _) => subschema::values(attribute),
             (Entry::Root, _) => root_values(attribute, tree),
             (_, Attribute::EntryDn) => vec![self.dn(tree)],
-            (Entry::Fixed(Place::Base | Place::People | Place::Groups), Attribute::HasSubordinates) => {
-                texts(["TRUE"])
+            (
+                Entry::Fixed(TreePosition::Base | TreePosition::People | TreePosition::Groups),
+                Attribute::HasSubordinates,
+            ) => to_strings(["TRUE"]),
+            (_, Attribute::HasSubordinates) => to_strings(["FALSE"]),
+            (Entry::Fixed(TreePosition::Base), Attribute::Dc) => {
+                to_strings(tree.reader.map(|(binding, _)| binding.app()))
             }
-            (_, Attribute::HasSubordinates) => texts(["FALSE"]),
-            (Entry::Fixed(Place::Base), Attribute::Dc) => texts(tree.reader.map(|(binding, _)| binding.app())),
-            (Entry::Fixed(Place::Service), Attribute::Cn) => texts([SERVICE]),
-            (Entry::Fixed(Place::People), Attribute::Ou) => texts([PEOPLE]),
-            (Entry::Fixed(Place::Groups), Attribute::Ou) => texts([GROUPS]),
+            (Entry::Fixed(TreePosition::Service), Attribute::Cn) => to_strings([SERVICE]),
+            (Entry::Fixed(TreePosition::People), Attribute::Ou) => to_strings([PEOPLE]),
+            (Entry::Fixed(TreePosition::Groups), Attribute::Ou) => to_strings([GROUPS]),
             (Entry::User(user), _) => user.values(attribute, tree),
-            (Entry::Group(group), Attribute::Cn) => texts([&*group.name]),
+            (Entry::Group(group), Attribute::Cn) => to_strings([&*group.name]),
             // The description may be a note for administrators.
             (Entry::Group(group), Attribute::Description) if tree.only_user().is_none() => {
-                texts(group.group.description.as_deref())
+                to_strings(group.group.description.as_deref())
             }
             (Entry::Group(group), Attribute::EntryUuid) => vec![group_uuid(tree.view, &group.key)],
             (Entry::Group(GroupEntry { members: Some(members), .. }), _) if attribute.lists_members() => {
@@ -177,16 +180,16 @@ impl UserEntry<'_> {
     /// The values follow the rules of [`AppIdentity`](crate::apps::AppIdentity), but are computed only on demand.
     fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
         let (view, profile) = (tree.view, &self.profile);
-        let full_name = || filled(&profile.name).unwrap_or(&self.name);
+        let full_name = || non_empty(&profile.name).unwrap_or(&self.name);
         match attribute {
-            Attribute::Uid => texts([&*self.name]),
-            Attribute::Cn | Attribute::DisplayName => texts([full_name()]),
-            Attribute::GivenName => texts(filled(&profile.given_name)),
+            Attribute::Uid => to_strings([&*self.name]),
+            Attribute::Cn | Attribute::DisplayName => to_strings([full_name()]),
+            Attribute::GivenName => to_strings(non_empty(&profile.given_name)),
             // The class `person` requires a surname.
-            Attribute::Sn => texts([filled(&profile.family_name).unwrap_or_else(full_name)]),
-            Attribute::Mail => {
-                texts(profile.verified_address().filter(|address| !view.is_address_of_another(address, &self.key)))
-            }
+            Attribute::Sn => to_strings([non_empty(&profile.family_name).unwrap_or_else(full_name)]),
+            Attribute::Mail => to_strings(
+                profile.verified_address().filter(|address| !view.is_address_of_another(address, &self.key)),
+            ),
             Attribute::MemberOf => {
                 let groups = view.groups_of(&self.key).filter_map(|key| tree.group_name(key));
                 groups.map(|name| tree.names.group(&name)).collect()
@@ -202,30 +205,30 @@ impl UserEntry<'_> {
 
 fn root_values(attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
     match attribute {
-        Attribute::NamingContexts if tree.reader.is_some() => vec![tree.names.dn(&Place::Base)],
+        Attribute::NamingContexts if tree.reader.is_some() => vec![tree.names.dn(&TreePosition::Base)],
         Attribute::NamingContexts if tree.root.publishes_base_dns => tree
             .base_dns
             .get_or_init(|| {
                 let apps = tree.view.all::<Client>("").filter(|(_, client)| client.protocol() == AppProtocol::Ldap);
-                apps.take(MAX_BASE_DNS).map(|(id, _)| AppNames::of(id).dn(&Place::Base)).collect()
+                apps.take(MAX_BASE_DNS).map(|(id, _)| AppNames::of(id).dn(&TreePosition::Base)).collect()
             })
             .clone(),
-        Attribute::SupportedLdapVersion => texts(["3"]),
-        Attribute::SupportedControl => texts([PAGED_RESULTS]),
+        Attribute::SupportedLdapVersion => to_strings(["3"]),
+        Attribute::SupportedControl => to_strings([PAGED_RESULTS]),
         Attribute::SupportedExtension => {
-            texts(tree.root.has_start_tls.then_some(START_TLS).into_iter().chain([WHO_AM_I]))
+            to_strings(tree.root.has_start_tls.then_some(START_TLS).into_iter().chain([WHO_AM_I]))
         }
-        Attribute::SupportedFeatures => texts(FEATURES),
-        Attribute::VendorName => texts(["Symbolon"]),
+        Attribute::SupportedFeatures => to_strings(FEATURES),
+        Attribute::VendorName => to_strings(["Symbolon"]),
         _ => Vec::new(),
     }
 }
 
-fn filled(text: &Option<String>) -> Option<&str> {
+fn non_empty(text: &Option<String>) -> Option<&str> {
     text.as_deref().filter(|text| !text.trim().is_empty())
 }
 
 /// An LDAP string cannot be empty, so empty values are left out.
-fn texts<'a>(values: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+fn to_strings<'a>(values: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     values.into_iter().filter(|value| !value.is_empty()).map(str::to_owned).collect()
 }

@@ -11,8 +11,10 @@ use imbl::OrdSet;
 
 use crate::codec;
 use crate::crdt::{Cell, VersionVector};
-use crate::state::name::form;
-use crate::state::{Alias, CellId, FormerSubjects, Group, Member, Membership, Namespace, Profile, Sub, Value, View};
+use crate::state::name::normalize_name;
+use crate::state::{
+    Alias, CellId, CollectionValue, FormerSubjects, Group, Membership, Namespace, Profile, Sub, Value, View,
+};
 
 /// Outdated postings are never removed, so the index is rebuilt when it has doubled and grown by this many.
 const MIN_GROWTH: usize = 1024;
@@ -92,17 +94,22 @@ impl LdapIndex {
         for raw in cell.siblings().map(|sibling| sibling.value.raw()) {
             match *collection {
                 Profile::COLLECTION => {
-                    post(Field::UserName, &form(id), id);
-                    let Profile { name, email, .. } = codec::value_of(raw).unwrap_or_default();
-                    name.into_iter().for_each(|name| post(Field::FullName, &form(&name), id));
-                    email.into_iter().for_each(|address| post(Field::Mail, &form(&address), id));
+                    post(Field::UserName, &normalize_name(id), id);
+                    let Profile { name, email, .. } = codec::from_cbor(raw).unwrap_or_default();
+                    name.into_iter().for_each(|name| post(Field::FullName, &normalize_name(&name), id));
+                    email.into_iter().for_each(|address| post(Field::Mail, &normalize_name(&address), id));
                 }
                 Sub::COLLECTION => {
-                    codec::value_of(raw).into_iter().for_each(|sub: Sub| post(Field::UserUuid, &sub.to_string(), id));
+                    codec::from_cbor(raw)
+                        .into_iter()
+                        .for_each(|sub: Sub| post(Field::UserUuid, &sub.to_string(), id));
                 }
                 FormerSubjects::COLLECTION => {
-                    if let Ok(FormerSubjects { public, by_app, .. }) = codec::value_of(raw) {
-                        public.iter().chain(by_app.values()).for_each(|sub| post(Field::UserUuid, &form(sub), id));
+                    if let Ok(FormerSubjects { public, by_app, .. }) = codec::from_cbor(raw) {
+                        public
+                            .iter()
+                            .chain(by_app.values())
+                            .for_each(|sub| post(Field::UserUuid, &normalize_name(sub), id));
                     }
                 }
                 Membership::COLLECTION => {
@@ -111,7 +118,7 @@ impl LdapIndex {
                     }
                 }
                 Group::COLLECTION => {
-                    post(Field::GroupName, &form(id), id);
+                    post(Field::GroupName, &normalize_name(id), id);
                     post(Field::GroupUuid, &group_uuid(view, id), id);
                 }
                 Alias::COLLECTION => {

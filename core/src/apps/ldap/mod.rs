@@ -24,13 +24,13 @@ mod tree;
 
 pub(crate) use self::bind::has_own_dn;
 pub use self::bind::{Bind, BindFault, Binding, ConfirmBind, UnconfirmedBinding};
-pub use self::dn::{AppNames, Dn, Place};
+pub use self::dn::{AppNames, Dn, TreePosition};
 pub use self::entry::{SearchEntry, Values};
 pub use self::filter::Filter;
 pub use self::index::LdapIndex;
 pub use self::search::{PageRequest, Scope, Search, SearchRequest, Step};
 pub use self::tree::{RootOptions, Tree};
-use crate::ask::{Change, Context, Refusal};
+use crate::request::{Change, Context, Refusal};
 use crate::state::{Activity, Client, View};
 use crate::time::Now;
 
@@ -149,3 +149,7 @@ pub(super) fn prepare(
 pub(super) fn removal(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
     Vec::new()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::TreePosition as Place;

@@ -5,18 +5,22 @@ use std::iter::Peekable;
 use std::sync::Arc;
 
 use super::condition::{Condition, Lookup};
-use super::dn::Place;
+use super::dn::TreePosition;
 use super::entry::{Entry, GroupEntry, Kind, SearchEntry};
 use super::filter::Filter;
 use super::index::{Field, Term};
 use super::schema::Selection;
 use super::tree::Tree;
 use super::{LdapResult, ResultCode};
-use crate::state::{Group, Member, Profile, View};
+use crate::state::{CollectionValue, Group, Profile, View};
 
 /// The entries that every tree has. Their keys are their positions, as digits.
-const FIXED: [(&str, Place); 4] =
-    [("0", Place::Base), ("1", Place::Service), ("2", Place::People), ("3", Place::Groups)];
+const FIXED_ENTRIES: [(&str, TreePosition); 4] = [
+    ("0", TreePosition::Base),
+    ("1", TreePosition::Service),
+    ("2", TreePosition::People),
+    ("3", TreePosition::Groups),
+];
 
 /// A search request (RFC 4511, section 4.5.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,28 +142,28 @@ impl<'a> Search<'a> {
         Ok(search)
     }
 
-    fn add_candidates(&mut self, base: &Place, scope: Scope) {
+    fn add_candidates(&mut self, base: &TreePosition, scope: Scope) {
         let (tree, Position { section: first, key: last, .. }) = (self.tree, &self.position);
-        let includes_children_of = |parent: Place| match base {
-            Place::Base => scope.includes(2),
+        let includes_children_of = |parent: TreePosition| match base {
+            TreePosition::Base => scope.includes(2),
             _ => *base == parent && scope.includes(1),
         };
         for section in [Section::Groups, Section::Users, Section::Fixed].into_iter().filter(|one| one >= first) {
             let after = if section == *first { last.clone() } else { Arc::default() };
             let keys: Keys<'a> = match (section, tree.only_user()) {
                 (Section::Fixed, None) => {
-                    let is_in_scope = |place: &Place| match place == base {
+                    let is_in_scope = |place: &TreePosition| match place == base {
                         true => scope.includes(0),
-                        false => *base == Place::Base && scope.includes(1),
+                        false => *base == TreePosition::Base && scope.includes(1),
                     };
-                    let fixed = FIXED.into_iter().filter(|(key, place)| **key > *after && is_in_scope(place));
+                    let fixed = FIXED_ENTRIES.into_iter().filter(|(key, place)| **key > *after && is_in_scope(place));
                     Box::new(fixed.map(|(key, _)| Arc::from(key)).collect::<Vec<_>>().into_iter())
                 }
-                (Section::Users, only) if includes_children_of(Place::People) => match only {
+                (Section::Users, only) if includes_children_of(TreePosition::People) => match only {
                     Some(user) => Box::new(Some(user.clone()).filter(|user| *user > after).into_iter()),
                     None => keys(tree, &self.condition, Kind::User, &after),
                 },
-                (Section::Groups, only) if includes_children_of(Place::Groups) => match only {
+                (Section::Groups, only) if includes_children_of(TreePosition::Groups) => match only {
                     Some(user) => groups_of(tree.view, user, &after),
                     None => keys(tree, &self.condition, Kind::Group, &after),
                 },
@@ -193,7 +197,9 @@ impl<'a> Search<'a> {
             return Step::Continue;
         };
         let entry = match section {
-            Section::Fixed => FIXED.into_iter().find(|(own, _)| **own == *key).map(|(_, place)| Entry::Fixed(place)),
+            Section::Fixed => {
+                FIXED_ENTRIES.into_iter().find(|(own, _)| **own == *key).map(|(_, place)| Entry::Fixed(place))
+            }
             Section::Users => tree.user(key).map(Entry::User),
             Section::Groups => tree.group(key).map(Entry::Group),
         };
@@ -228,7 +234,7 @@ impl<'a> Search<'a> {
             Entry::User(user) => (Section::Users, user.key.clone()),
             Entry::Group(group) => (Section::Groups, group.key.clone()),
             Entry::Root | Entry::Subschema | Entry::Fixed(_) => {
-                let fixed = FIXED.into_iter().find(|(_, place)| entry.place().as_ref() == Some(place));
+                let fixed = FIXED_ENTRIES.into_iter().find(|(_, place)| entry.place().as_ref() == Some(place));
                 (Section::Fixed, fixed.map_or("", |(key, _)| key).into())
             }
         };

@@ -5,13 +5,13 @@ use std::sync::{Arc, OnceLock};
 
 use super::bind::{Binding, has_own_dn, named_user};
 use super::condition::Condition;
-use super::dn::{AppNames, Dn, Place};
+use super::dn::{AppNames, Dn, TreePosition};
 use super::entry::{Entry, GroupEntry, UserEntry};
 use super::index::{Field, LdapIndex, Term};
 use super::{LdapResult, ResultCode, check_available, subschema};
 use crate::apps::AppIdentity;
 use crate::mutants::{self, Mutant};
-use crate::state::name::form;
+use crate::state::name::normalize_name;
 use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
 
@@ -91,15 +91,15 @@ impl<'a> Tree<'a> {
             return Err(ResultCode::InsufficientAccessRights.with("bind with the app's bind DN first"));
         }
         let entry = match self.place_of(dn).ok_or(NO_SUCH_OBJECT)? {
-            Place::User(name) => self.find_user(&name).map(Entry::User),
-            Place::Group(name) => self.find_group(&name).and_then(|key| self.group(key)).map(Entry::Group),
+            TreePosition::User(name) => self.find_user(&name).map(Entry::User),
+            TreePosition::Group(name) => self.find_group(&name).and_then(|key| self.group(key)).map(Entry::Group),
             place => Some(Entry::Fixed(place)),
         };
         entry.ok_or(NO_SUCH_OBJECT)
     }
 
     /// The place that a DN names, if it is in this connection's app.
-    pub(super) fn place_of(&self, dn: Dn) -> Option<Place> {
+    pub(super) fn place_of(&self, dn: Dn) -> Option<TreePosition> {
         match dn {
             Dn::InApp(app, place) if app == self.reader?.0.app() => Some(place),
             _ => None,
@@ -143,7 +143,7 @@ impl<'a> Tree<'a> {
         let mut others = Vec::new();
         for key in self.index.keys(Term::of(Field::GroupName, name), &"".into()) {
             let own = view.name_for_app(Some(client), Namespace::Groups, &key);
-            if view.get::<Group>(&key).is_none() || form(own) != name {
+            if view.get::<Group>(&key).is_none() || normalize_name(own) != name {
                 continue;
             }
             if own == name {
@@ -158,7 +158,7 @@ impl<'a> Tree<'a> {
     /// The name of the existing group with this key, if the app may see it.
     pub(super) fn group_name(&self, key: &str) -> Option<String> {
         let name = AppIdentity::group_name(self.view, self.reader?.1, key)?;
-        let normalized = form(name);
+        let normalized = normalize_name(name);
         (normalized == name || *self.find_group(&normalized)? == *key).then(|| name.to_owned())
     }
 

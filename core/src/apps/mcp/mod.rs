@@ -1,9 +1,9 @@
 //! MCP servers, which are registered as protected resources. Their clients' requests are decided in `oauth`.
 
-use crate::ask::{Change, Context, Refusal, Revocation};
 use crate::config::{MAX_MCP_CLIENT_ENTRIES, MAX_MCP_RESOURCE_BYTES, MAX_MCP_SCOPE_BYTES, MAX_MCP_SERVERS};
 use crate::oauth::is_reserved_scope;
-use crate::state::text::{check_address, check_redirect_uri};
+use crate::request::{Change, Context, Refusal, Revocation};
+use crate::state::text::{check_https_url, check_redirect_uri};
 use crate::state::{Client, McpServerMark, View, canonical_mcp_resource};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
@@ -60,7 +60,7 @@ pub(super) fn removal(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change
 }
 
 fn resource(view: &View, url: &str) -> Result<String, Refusal> {
-    check_address("mcp_resource", url)?;
+    check_https_url("mcp_resource", url)?;
     let canonical = canonical_mcp_resource(url).filter(|_| !url.contains(['?', '*']));
     let Some(url) = canonical.filter(|url| url.len() <= MAX_MCP_RESOURCE_BYTES) else {
         let problem =

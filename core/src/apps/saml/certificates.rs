@@ -8,12 +8,13 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::x509;
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop, Work};
 use crate::config::MAX_SAML_CERTIFICATES;
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::{self, Mutant};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Work};
 use crate::state::{
-    AppCertificates, AppProtocol, Capability, CellId, Client, Member, SamlCertificate, View, WriteKind, status,
+    AppCertificates, AppProtocol, Capability, CellId, Client, CollectionValue, SamlCertificate, View, WriteKind,
+    status,
 };
 
 const LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
@@ -82,7 +83,7 @@ impl Decision for CreateSamlCertificate {
 
     const NAME: &'static str = "create_saml_certificate";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<String> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<String> {
         let older: Vec<&str> = on.state.members_without(Capability::SAML).into_iter().collect();
         if !older.is_empty() {
             let nodes = older.join(", ");
@@ -93,13 +94,13 @@ impl Decision for CreateSamlCertificate {
     }
 }
 
-fn generate(on: &Context<'_>) -> Decided<String> {
+fn generate(on: &Context<'_>) -> DecisionResult<String> {
     if on.state.ids(SamlCertificate::COLLECTION, "").count() >= MAX_SAML_CERTIFICATES {
         let problem =
             format!("the cluster already has {MAX_SAML_CERTIFICATES} SAML certificates: delete an unused one");
         return Err(Refusal::invalid(FIELD, problem).into());
     }
-    let private_key = on.known.rsa_key().ok_or(Stop::Work(Work::GenerateRsaKey))?;
+    let private_key = on.known.rsa_key().ok_or(EarlyExit::Work(Work::GenerateRsaKey))?;
     let (created, expires) = (on.now.wall, on.now.wall.after(LIFETIME));
     let key = on.crypto.jws.signing_key(JwsAlgorithm::Rs256, private_key);
     let der =
@@ -110,7 +111,11 @@ fn generate(on: &Context<'_>) -> Decided<String> {
 }
 
 /// Gives a new SAML app the newest certificate that is neither compromised nor about to expire, or else a new one.
-pub(crate) fn assign_certificate(on: &Context<'_>, app: &str, client: &Client) -> Result<Vec<Change>, Stop<Refusal>> {
+pub(crate) fn assign_certificate(
+    on: &Context<'_>,
+    app: &str,
+    client: &Client,
+) -> Result<Vec<Change>, EarlyExit<Refusal>> {
     if client.protocol() != AppProtocol::Saml {
         return Ok(Vec::new());
     }
@@ -147,7 +152,7 @@ impl Decision for DeleteSamlCertificate {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         require(on.state, &self.id)?;
         let users = on.state.saml_apps().filter(|(_, certificates)| certificates.ids().any(|id| id == self.id));
         let apps = users.map(|(app, _)| app).collect::<Vec<_>>().join(", ");
@@ -173,7 +178,7 @@ impl Decision for MarkCertificateCompromised {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         require(on.state, &self.id)?;
         let is_new = !on.state.is_certificate_compromised(&self.id);
         Ok(((), is_new.then(|| Change::deny(status::SAML_CERTIFICATES, &self.id)).into_iter().collect()))
@@ -190,11 +195,11 @@ impl Decision for SetAppCertificate {
         self.app.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
-        Details::from_iter([(FIELD.into(), json!(self.certificate)), ("step".into(), json!(self.step.name()))])
+    fn details(&self, _: &View) -> AuditDetails {
+        AuditDetails::from_iter([(FIELD.into(), json!(self.certificate)), ("step".into(), json!(self.step.name()))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (view, id) = (on.state, self.certificate.as_str());
         let client = view.app_using(AppProtocol::Saml, &self.app);
         let creation = client.ok_or_else(|| Refusal::not_found("SAML app", &self.app))?.creation;

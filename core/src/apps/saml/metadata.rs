@@ -3,7 +3,7 @@
 use super::claims::{NameIdSource, TRANSIENT_FORMAT};
 use super::xml::{Element, key_info};
 use super::{POST_BINDING, PROTOCOL_NAMESPACE};
-use crate::ask::{Context, Outcome, Question};
+use crate::request::{Context, Outcome, Question};
 use crate::state::{AppProtocol, DataKey, SamlCertificate, View};
 use crate::uri;
 

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use super::claims::{self, NameIdSource};
 use super::requested::derived_attributes;
 use super::xml::is_representable;
-use crate::ask::{Change, Context, Refusal};
 use crate::config::{MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_REQUESTED_ATTRIBUTES};
 use crate::fault::Invalid;
+use crate::request::{Change, Context, Refusal};
 use crate::state::text::{MAX_URI_BYTES, check_redirect_uri, check_text, check_texts};
-use crate::state::{AppCertificates, Capability, Client, Member, TOKEN_CLAIMS, View};
+use crate::state::{AppCertificates, Capability, Client, CollectionValue, TOKEN_CLAIMS, View};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
 pub(in crate::apps) const FIELDS: &[&str] = &[

@@ -4,10 +4,10 @@ use super::metadata::{Endpoints, REDIRECT_BINDING};
 use super::profile::acs_url_at;
 use super::xml::is_representable;
 use super::{POST_BINDING, claims};
-use crate::ask::{Context, Outcome, Question, Stop};
 use crate::config::{MAX_RELAY_STATE_BYTES, MAX_SAML_ID_BYTES};
 use crate::mutants::{self, Mutant};
 use crate::oauth::{Authorization, Form};
+use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{AppProtocol, Client, DataKey};
 use crate::uri;
 
@@ -65,7 +65,7 @@ pub(super) struct SignOnRequest<'a> {
     pub context_classes: Vec<&'a str>,
 }
 
-pub(super) type Rejection = Stop<Box<Authorization>>;
+pub(super) type Rejection = EarlyExit<Box<Authorization>>;
 
 impl Question for AcceptRequest {
     type Answer = Result<String, Box<Authorization>>;
@@ -110,7 +110,7 @@ impl AcceptRequest {
         check_request_id(client, &request.id)?;
         if client.saml_entity_id.as_ref() != Some(&request.issuer) {
             let problem = "the Issuer of the SAML request does not match the app's saml_entity_id";
-            return Err(unless_newer(on, &self.app, invalid(Some(client), problem, &request.issuer)));
+            return Err(reject_after_lookup(on, &self.app, invalid(Some(client), problem, &request.issuer)));
         }
         let sso = Endpoints::new(&on.state.config.issuer, &self.app).sso;
         if let Some(destination) = request.destination.as_deref().filter(|it| !uri::are_equivalent(it, &sso)) {
@@ -126,7 +126,7 @@ impl AcceptRequest {
         match (request.acs_url.as_deref(), request.acs_index) {
             (None, Some(index)) => acs_url_at(client, index).ok_or_else(|| {
                 let problem = "the AssertionConsumerServiceIndex is not in the app's saml_acs_indexes";
-                unless_newer(on, &self.app, invalid(Some(client), problem, &index.to_string()))
+                reject_after_lookup(on, &self.app, invalid(Some(client), problem, &index.to_string()))
             }),
             (url, _) => registered_url(on, &self.app, client, url),
         }
@@ -163,7 +163,8 @@ fn known_classes(requested: &[String]) -> String {
 }
 
 fn find_app<'a>(on: &Context<'a>, app: &str) -> Result<&'a Client, Rejection> {
-    let unknown = || unless_newer(on, app, invalid(None, "the URL does not belong to a registered SAML app", ""));
+    let unknown =
+        || reject_after_lookup(on, app, invalid(None, "the URL does not belong to a registered SAML app", ""));
     on.state.app_using(AppProtocol::Saml, app).ok_or_else(unknown)
 }
 
@@ -181,7 +182,7 @@ fn registered_url<'a>(
         None => urls.next(),
     };
     let problem = "the AssertionConsumerServiceURL is not in the app's saml_acs_urls";
-    found.ok_or_else(|| unless_newer(on, app, invalid(Some(client), problem, requested.unwrap_or_default())))
+    found.ok_or_else(|| reject_after_lookup(on, app, invalid(Some(client), problem, requested.unwrap_or_default())))
 }
 
 fn check_request_id(client: &Client, id: &str) -> Result<(), Box<Authorization>> {
@@ -210,6 +211,6 @@ pub(super) fn invalid(client: Option<&Client>, problem: &'static str, received: 
 }
 
 /// Another node may have changed the app a moment ago.
-pub(super) fn unless_newer(on: &Context<'_>, app: &str, answer: Box<Authorization>) -> Rejection {
-    Stop::Missing(on.state.newer(DataKey::Client(app.to_owned())), answer)
+pub(super) fn reject_after_lookup(on: &Context<'_>, app: &str, answer: Box<Authorization>) -> Rejection {
+    EarlyExit::Missing(on.state.newer(DataKey::Client(app.to_owned())), answer)
 }

@@ -12,10 +12,10 @@ use super::metadata::Endpoints;
 use super::request::SignOnRequest;
 use super::x509::date_time;
 use super::xml::Element;
-use crate::ask::Context;
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::login::Session;
 use crate::oauth::Authorization;
+use crate::request::Context;
 use crate::state::SamlCertificate;
 use crate::time::Wall;
 

@@ -3,16 +3,16 @@
 use zeroize::Zeroizing;
 
 use super::claims::{self, NameIdSource, TRANSIENT_FORMAT};
-use super::request::{Rejection, SignOnRequest, invalid, malformed_query, unless_newer};
+use super::request::{Rejection, SignOnRequest, invalid, malformed_query, reject_after_lookup};
 use super::response::{ResponseBuilder, Statements, Status, UnsignedResponse, random_id};
 use super::subject::name_id;
 use crate::apps::AppIdentity;
-use crate::ask::{Change, Context, Outcome, Question};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{self, Mutant};
 use crate::oauth::{Authorization, Authorize, Form, Handover};
+use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
-    Activity, AppLine, AppProtocol, Consent, DenialReason, SamlCertificate, View, list_of, listed_until,
+    Activity, AppLine, AppProtocol, Consent, DenialReason, SamlCertificate, View, list_entry_id, listed_until,
 };
 
 /// Continues the sign-in that [`super::AcceptRequest`] started.
@@ -92,7 +92,7 @@ impl SignOn {
         let certificate = view.app_certificates(app).and_then(|it| view.get::<SamlCertificate>(&it.signing));
         let certificate = certificate.ok_or_else(|| {
             let problem = "the app's SAML certificate is missing: activate another one";
-            unless_newer(on, app, invalid(Some(request.client), problem, ""))
+            reject_after_lookup(on, app, invalid(Some(request.client), problem, ""))
         })?;
         let responses = ResponseBuilder { on, app, request: &request, certificate };
         if handover.is_cancelled() {
@@ -190,7 +190,7 @@ impl Attempt<'_> {
 fn listing(on: &Context<'_>, app: &str, session: &Session) -> Change {
     let line = AppLine { client: app, sid: session.sid, is_device: false, stays_connected: false };
     let value = line.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::subjects(&session.user, app)));
-    Change::Enter { entry: list_of(session.sub), value, expiry: listed_until(session.expires), owner: None }
+    Change::Enter { entry: list_entry_id(session.sub), value, expiry: listed_until(session.expires), owner: None }
 }
 
 impl std::fmt::Debug for SignOn {

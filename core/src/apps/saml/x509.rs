@@ -18,13 +18,13 @@ const EXPONENT: [u8; 3] = [1, 0, 1];
 
 #[derive(Sequence)]
 struct Certificate<'a> {
-    content: ToBeSigned<'a>,
+    content: TbsCertificate<'a>,
     algorithm: AlgorithmIdentifierRef<'a>,
     signature: BitStringRef<'a>,
 }
 
 #[derive(Sequence)]
-struct ToBeSigned<'a> {
+struct TbsCertificate<'a> {
     #[asn1(context_specific = "0")]
     version: Version,
     serial_number: UintRef<'a>,
@@ -52,7 +52,7 @@ pub(super) fn self_signed(
     let name: Name = format!("CN=symbolon-saml-{suffix}").parse()?;
     let modulus = key.public();
     let numbers = [UintRef::new(modulus.bytes())?, UintRef::new(&EXPONENT)?].to_der()?;
-    let content = ToBeSigned {
+    let content = TbsCertificate {
         version: Version::V3,
         serial_number: UintRef::new(&serial_number)?,
         algorithm: identifier(SHA256_WITH_RSA),

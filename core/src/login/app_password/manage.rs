@@ -6,10 +6,10 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::{Letters, is_app_password};
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop};
 use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     Activity, AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View, WriteKind,
 };
@@ -65,12 +65,12 @@ impl View {
 }
 
 impl CreateAppPassword {
-    fn check_app(&self, state: &View) -> Result<(), Stop<AccountFault>> {
+    fn check_app(&self, state: &View) -> Result<(), EarlyExit<AccountFault>> {
         let refusal = || Invalid::new("app", "choose an app that you can use and that accepts app passwords").into();
         if state.app_for_passwords(&self.client).is_none() {
-            return Err(Stop::Missing(state.newer(DataKey::Client(self.client.clone())), refusal()));
+            return Err(EarlyExit::Missing(state.newer(DataKey::Client(self.client.clone())), refusal()));
         }
-        let denied = |_| Stop::Missing(state.newer_use(&self.session.user, &self.client), refusal());
+        let denied = |_| EarlyExit::Missing(state.newer_use(&self.session.user, &self.client), refusal());
         self.session.may_use(state, &self.client).map_err(denied)
     }
 
@@ -114,7 +114,7 @@ fn removal(user: &str, id: &str) -> Change {
     Change::remove::<AppPassword>(&AppPassword::cell_id(user, id))
 }
 
-fn describe(name: &str, client: &str) -> Details {
+fn describe(name: &str, client: &str) -> AuditDetails {
     [("name", name), ("app", client)].into_iter().map(|(key, value)| (key.to_owned(), json!(value))).collect()
 }
 
@@ -128,7 +128,7 @@ impl Decision for CreateAppPassword {
         self.session.user.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let name = self.name.trim();
         let client = before.get::<Client>(&self.client).map_or("", |_| &self.client);
         let mut details = describe(if is_valid_name(name) { name } else { "" }, client);
@@ -136,12 +136,12 @@ impl Decision for CreateAppPassword {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<CreatedAppPassword, AccountFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedAppPassword, AccountFault> {
         let (state, now, Session { user, sub, .. }) = (on.state, on.now.wall, &self.session);
         if !state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
         }
-        self.session.permit(on)?;
+        self.session.check_recent(on)?;
         self.check_app(state)?;
         self.check(state, now)?;
         let letters = Letters::generate(&on.crypto.bytes());
@@ -179,16 +179,19 @@ impl Decision for RevokeAppPasswords {
         self.user.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         let Some(id) = &self.id else { return [("all".to_owned(), json!(true))].into_iter().collect() };
         let password = before.get::<AppPassword>(&AppPassword::cell_id(&self.user, id));
         password.map(|password| describe(&password.name, &password.client)).unwrap_or_default()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, user) = (on.state, self.user.as_str());
         if state.user(user).is_none() {
-            return Err(Stop::Missing(state.newer(DataKey::User(user.into())), Refusal::not_found("user", user)));
+            return Err(EarlyExit::Missing(
+                state.newer(DataKey::User(user.into())),
+                Refusal::not_found("user", user),
+            ));
         }
         let Some(id) = &self.id else {
             let removals = state.stored_app_passwords(user).map(|(id, _)| removal(user, id));
@@ -204,9 +207,10 @@ impl Decision for RevokeAppPasswords {
         let cell = AppPassword::cell_id(user, id);
         match state.get::<AppPassword>(&cell) {
             Some(_) => Ok(((), vec![removal(user, id)])),
-            None => {
-                Err(Stop::Missing(state.newer(DataKey::AppPassword(cell)), Refusal::not_found("app password", id)))
-            }
+            None => Err(EarlyExit::Missing(
+                state.newer(DataKey::AppPassword(cell)),
+                Refusal::not_found("app password", id),
+            )),
         }
     }
 }

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::ask::{Change, Context};
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context};
 use crate::state::{AppPassword, ProfileSource, UpstreamIdentity, View};
 use crate::time::Wall;
 
@@ -22,7 +22,7 @@ pub(in crate::login) fn record_sign_in(on: &Context<'_>, account: &str, owner: &
     if last.distance(now) < RECORD_INTERVAL {
         return None;
     }
-    let record = UpstreamIdentity { added: now, ..UpstreamIdentity::of(&owner.user, owner.sub, "") };
+    let record = UpstreamIdentity { added: now, ..UpstreamIdentity::new(&owner.user, owner.sub, "") };
     Change::put(UpstreamIdentity::sign_in_id(account), &record).ok()
 }
 

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::{DirectoryStatus, standing};
-use crate::ask::{Attested, Change, Context, Known, Outcome, Question, Revocation, Worked};
+use super::{DirectoryStatus, directory_status};
 use crate::config::Upstream;
-use crate::login::upstream::Vouched;
+use crate::login::upstream::ExternalIdentity;
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, CellId, Credential, Member, Membership, Sub, UpstreamIdentity, View, status};
+use crate::request::{Change, Context, DirectoryResponse, Outcome, Question, Revocation, WorkResult, WorkResults};
+use crate::state::{Activity, CellId, CollectionValue, Credential, Membership, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
 /// The most users in one batch of a survey.
@@ -187,13 +187,13 @@ impl Recheck {
 pub struct RecheckUser {
     /// The user.
     pub user: DirectoryUser,
-    /// The answer to [`Inquiry::Person`](crate::ask::Inquiry::Person).
-    pub answer: Attested,
+    /// The answer to [`DirectoryQuery::Person`](crate::request::DirectoryQuery::Person).
+    pub answer: DirectoryResponse,
 }
 
 /// The effect of a [`RecheckUser`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rechecked {
+pub enum RecheckOutcome {
     /// Nothing had to change, or this node cannot decide that now.
     Unchanged,
     /// The user's groups changed, or their account is active again.
@@ -203,46 +203,46 @@ pub enum Rechecked {
 }
 
 impl Question for RecheckUser {
-    type Answer = Rechecked;
+    type Answer = RecheckOutcome;
 
     const NAME: &'static str = "recheck_user";
 
     fn subject(&self) -> String {
-        let is_active =
-            matches!(&self.answer, Attested::Person { claims, .. } if !claims.contains_key(Vouched::STAYS_OUT));
+        let is_active = matches!(&self.answer, DirectoryResponse::Person { claims, .. } if !claims.contains_key(ExternalIdentity::DENIAL_CLAIM));
         format!("{} {}", if is_active { "update" } else { "revoke" }, self.user.name)
     }
 
-    fn decide(&self, on: &Context<'_>) -> Outcome<Rechecked> {
+    fn decide(&self, on: &Context<'_>) -> Outcome<RecheckOutcome> {
         let state = on.state;
         // A node that is not ready may lack a revocation that another node has already made.
         let directory = state.directory().filter(|_| state.may(Activity::Issue(on.now)));
         let Some(account) = directory.and_then(|directory| Account::of(state, directory, &self.user)) else {
-            return Outcome::answer(Rechecked::Unchanged);
+            return Outcome::answer(RecheckOutcome::Unchanged);
         };
-        if let Attested::Person { claims, .. } = &self.answer {
-            let is_active = !claims.contains_key(Vouched::STAYS_OUT);
+        if let DirectoryResponse::Person { claims, .. } = &self.answer {
+            let is_active = !claims.contains_key(ExternalIdentity::DENIAL_CLAIM);
             let who = account.with_claims(claims.clone());
             if is_active && !self.user.may_lose_all_groups && account.loses_all_groups(&who) {
                 return match account.leave_hbac_group(&who) {
-                    Some(change) => Outcome::Done { answer: Rechecked::Updated, changes: vec![change] },
-                    None => Outcome::answer(Rechecked::Unchanged),
+                    Some(change) => Outcome::Done { answer: RecheckOutcome::Updated, changes: vec![change] },
+                    None => Outcome::answer(RecheckOutcome::Unchanged),
                 };
             }
         }
-        let known = Known::from(vec![Worked::Attested(self.answer.clone())]);
-        let (is_revoked, changes) = match standing(&Context { known: &known, ..*on }, &self.user.name) {
-            DirectoryStatus::Known(changes) => (false, changes),
-            DirectoryStatus::Gone if self.user.may_revoke => account.revoke(on.now.wall),
-            DirectoryStatus::Silent if mutants::on(Mutant::OutageSignsOut) => account.revoke(on.now.wall),
-            DirectoryStatus::Gone | DirectoryStatus::Silent | DirectoryStatus::Free | DirectoryStatus::Ask(_) => {
-                (false, Vec::new())
-            }
+        let known = WorkResults::from(vec![WorkResult::Attested(self.answer.clone())]);
+        let (is_revoked, changes) = match directory_status(&Context { known: &known, ..*on }, &self.user.name) {
+            DirectoryStatus::Active(changes) => (false, changes),
+            DirectoryStatus::Inactive if self.user.may_revoke => account.revoke(on.now.wall),
+            DirectoryStatus::Unavailable if mutants::on(Mutant::OutageSignsOut) => account.revoke(on.now.wall),
+            DirectoryStatus::Inactive
+            | DirectoryStatus::Unavailable
+            | DirectoryStatus::Unmanaged
+            | DirectoryStatus::NeedsQuery(_) => (false, Vec::new()),
         };
         let answer = match is_revoked {
-            true => Rechecked::Revoked,
-            false if changes.is_empty() => Rechecked::Unchanged,
-            false => Rechecked::Updated,
+            true => RecheckOutcome::Revoked,
+            false if changes.is_empty() => RecheckOutcome::Unchanged,
+            false => RecheckOutcome::Updated,
         };
         Outcome::Done { answer, changes }
     }
@@ -291,23 +291,23 @@ impl<'a> Account<'a> {
             || state.last_sign_in(name).is_some() && !state.apps_of(name, now).is_empty()
     }
 
-    fn with_claims(&self, claims: Map<String, Value>) -> Vouched {
+    fn with_claims(&self, claims: Map<String, Value>) -> ExternalIdentity {
         let (upstream, subject) = (self.directory.name.clone(), self.user.subject.clone());
-        Vouched { upstream, subject, claims, authenticated: None }
+        ExternalIdentity { upstream, subject, claims, authenticated: None }
     }
 
     /// Whether the answer names no group, although the user has memberships that the directory controls.
-    fn loses_all_groups(&self, who: &Vouched) -> bool {
+    fn loses_all_groups(&self, who: &ExternalIdentity) -> bool {
         let hbac = self.hbac_group().map(|group| CellId::of::<Membership>(Membership::id(&self.user.name, group)));
         let is_removal = |change: &Change| matches!(change, Change::Remove(cell) if Some(cell) != hbac.as_ref());
         !self.has_groups(who) && self.leave_groups().iter().any(is_removal)
     }
 
     /// Whether the answer names a group. The HBAC group does not show that memberships are readable.
-    fn has_groups(&self, who: &Vouched) -> bool {
+    fn has_groups(&self, who: &ExternalIdentity) -> bool {
         who.groups(self.state, self.directory).iter().any(|group| Some(group.as_str()) != self.hbac_group())
             || !who
-                .own_groups(self.state, self.directory, |group| self.state.is_member(&self.user.name, group))
+                .directory_groups(self.state, self.directory, |group| self.state.is_member(&self.user.name, group))
                 .is_empty()
     }
 
@@ -317,13 +317,13 @@ impl<'a> Account<'a> {
     }
 
     /// The change that removes the user from the HBAC group, if they are a member and the rules do not allow them.
-    fn leave_hbac_group(&self, who: &Vouched) -> Option<Change> {
+    fn leave_hbac_group(&self, who: &ExternalIdentity) -> Option<Change> {
         let (name, group) = (&*self.user.name, self.hbac_group()?);
         let must_leave = self.state.is_member(name, group) && !who.groups(self.state, self.directory).contains(group);
         must_leave.then(|| Change::remove::<Membership>(&Membership::id(name, group)))
     }
 
-    fn has_other_groups(&self, who: &Vouched) -> bool {
+    fn has_other_groups(&self, who: &ExternalIdentity) -> bool {
         let name = &*self.user.name;
         // This comes first, because `memberships` reads the memberships of all users if a group does not exist yet.
         who.groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Digest, ForeignHash, parse};
-use crate::login::password::NOBODY;
+use crate::login::password::DUMMY_HASH;
 use crate::state::{HashCursor, View};
 
 /// The most expensive hash of each algorithm. Only a measurement can compare different algorithms.
@@ -39,7 +39,7 @@ impl SlowestHashes {
     }
 
     fn add(&mut self, text: &str) {
-        let own = self.by_algorithm.is_empty().then_some(NOBODY);
+        let own = self.by_algorithm.is_empty().then_some(DUMMY_HASH);
         for hash in own.into_iter().chain([text]).filter_map(|text| parse(text).ok()) {
             let key = (hash.scheme.name(), hash.scheme.digest());
             if self.by_algorithm.get(&key).is_none_or(|known| known.scheme.work() < hash.scheme.work()) {

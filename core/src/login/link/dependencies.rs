@@ -4,21 +4,22 @@
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
-use super::{Letter, LinkFault, Maker};
-use crate::ask::Stop;
+use super::{LinkCreator, LinkFault, LinkPayload};
 use crate::login::exposure::Channel;
 use crate::mutants::{self, Mutant};
+use crate::request::EarlyExit;
 use crate::state::{
-    CredentialKind, DataKey, Names, Permission, Rejection, Requirements, Revocable, Subject, Validity, View, enforce,
+    CredentialKind, CutoffSubject, CutoffVector, DataKey, Permission, Rejection, Requirements, Revocable, Validity,
+    View, enforce,
 };
 
 /// The state of a link's dependencies when it was created.
 #[derive(Clone, Encode, Decode)]
-pub(super) struct Dependencies {
+pub(super) struct LinkDependencies {
     /// The known cutoffs of the mailbox and of the creator. Each is empty if the link does not depend on it.
     #[n(0)]
     cutoffs: [ByteVec; 2],
-    /// The writes that made the creator an administrator or a help desk member, in the encoding of [`Names`].
+    /// The writes that made the creator an administrator or a help desk member, in the encoding of [`CutoffVector`].
     #[n(1)]
     role: ByteVec,
     /// The ID of the API token with which the link was created.
@@ -29,22 +30,22 @@ pub(super) struct Dependencies {
     by_exposed_mail: Option<bool>,
 }
 
-impl Dependencies {
+impl LinkDependencies {
     /// The current state of everything on which this link depends.
-    pub fn of(view: &View, letter: &Letter) -> Dependencies {
-        let known = |subject: Option<Subject<'_>>| {
-            view.cutoffs(subject.as_slice()).0.first().map(Names::to_bytes).unwrap_or_default().into()
+    pub fn of(view: &View, payload: &LinkPayload) -> LinkDependencies {
+        let known = |subject: Option<CutoffSubject<'_>>| {
+            view.cutoffs(subject.as_slice()).0.first().map(CutoffVector::to_bytes).unwrap_or_default().into()
         };
-        let mut role = Names::default();
-        if let Maker::Person { user, .. } = &letter.maker {
+        let mut role = CutoffVector::default();
+        if let LinkCreator::User { user, .. } = &payload.creator {
             let group = if view.is_admin(user) { view.admin_group() } else { view.helper_group() };
             for dot in view.membership_writes(user, group) {
                 role.0.raise(dot.replica, dot.seq);
             }
         }
-        let by_exposed_mail = (letter.mailed_to.is_some() && view.is_mail_exposed()).then_some(true);
-        Dependencies {
-            cutoffs: letter.subjects().map(known),
+        let by_exposed_mail = (payload.mailed_to.is_some() && view.is_mail_exposed()).then_some(true);
+        LinkDependencies {
+            cutoffs: payload.subjects().map(known),
             role: role.to_bytes().into(),
             api_token: None,
             by_exposed_mail,
@@ -52,28 +53,28 @@ impl Dependencies {
     }
 }
 
-impl Revocable for Letter {
+impl Revocable for LinkPayload {
     const KIND: CredentialKind = CredentialKind::Link;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         require.unexpired(self.expires())?;
-        require.cutoffs(&Subject::of_user(&self.user), &self.known())?;
+        require.cutoffs(&CutoffSubject::of_user(&self.user), &self.known_cutoffs())?;
         require.user(&self.user, self.sub)?;
         let recorded = self.dependencies.as_ref();
         if let [Some(mailbox), _] = self.subjects() {
             let by_mailbox = match recorded {
                 Some(recorded) => require.cutoff(mailbox, &recorded.cutoffs[0]),
-                None => require.no_cutoff_since(&[mailbox], self.made),
+                None => require.no_cutoff_since(&[mailbox], self.created),
             };
             enforce(Mutant::LinkOutlivesAddress, by_mailbox)?;
         }
         if let Some(id) = self.api_token() {
             enforce(Mutant::LinkOutlivesApiToken, require.creating_token(id))?;
         }
-        let Maker::Person { user, sub } = &self.maker else { return Ok(()) };
+        let LinkCreator::User { user, sub } = &self.creator else { return Ok(()) };
         // The link may come from a stolen session.
         let by_sessions =
-            require.creator_sessions(user, recorded.map(|recorded| &recorded.cutoffs[1][..]), self.made);
+            require.creator_sessions(user, recorded.map(|recorded| &recorded.cutoffs[1][..]), self.created);
         enforce(Mutant::LinkMakerUnjudged, enforce(Mutant::LinkOutlivesMakerCutoff, by_sessions))?;
         require.user(user, *sub).map_err(|_| Rejection::CreatorChanged)?;
         enforce(
@@ -83,15 +84,15 @@ impl Revocable for Letter {
     }
 }
 
-impl Letter {
+impl LinkPayload {
     /// The mailbox and the creator, if the link depends on them.
-    fn subjects(&self) -> [Option<Subject<'_>>; 2] {
-        let is_mailed = self.mailed_to.is_some() || matches!(self.maker, Maker::Forgotten);
-        let maker = match &self.maker {
-            Maker::Person { user, .. } => Some(Subject::User(user)),
-            Maker::Operator | Maker::Forgotten => None,
+    fn subjects(&self) -> [Option<CutoffSubject<'_>>; 2] {
+        let is_mailed = self.mailed_to.is_some() || matches!(self.creator, LinkCreator::SelfService);
+        let maker = match &self.creator {
+            LinkCreator::User { user, .. } => Some(CutoffSubject::User(user)),
+            LinkCreator::Operator | LinkCreator::SelfService => None,
         };
-        [is_mailed.then_some(Subject::Mailbox(&self.user)), maker]
+        [is_mailed.then_some(CutoffSubject::Mailbox(&self.user)), maker]
     }
 
     /// The ID of the API token with which the link was created.
@@ -100,7 +101,7 @@ impl Letter {
     }
 
     /// Checks that the link could still be mailed to the address to which it was sent.
-    pub(super) fn check_mailbox(&self, view: &View) -> Result<(), Stop<LinkFault>> {
+    pub(super) fn check_mailbox(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
         let is_bound = !mutants::on(Mutant::LinkOutlivesAddress);
         let Some(mailed_to) = &self.mailed_to else { return Ok(()) };
         if !view.may_email_links(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
@@ -108,15 +109,15 @@ impl Letter {
         }
         // Older builds change an address without writing a cutoff, so the address itself is compared as well.
         let is_current = view.user(&self.user).is_some_and(|user| {
-            let is_trusted = match self.maker {
-                Maker::Forgotten => user.profile.email_verified == Some(true),
-                Maker::Operator | Maker::Person { .. } => user.profile.email_verified != Some(false),
+            let is_trusted = match self.creator {
+                LinkCreator::SelfService => user.profile.email_verified == Some(true),
+                LinkCreator::Operator | LinkCreator::User { .. } => user.profile.email_verified != Some(false),
             };
             is_trusted && user.profile.email.as_ref() == Some(mailed_to)
         });
         if is_bound && !is_current {
             // The address may have been set on another node a moment ago.
-            return Err(Stop::Missing(view.referenced(DataKey::User(self.user.clone())), LinkFault::Void));
+            return Err(EarlyExit::Missing(view.referenced(DataKey::User(self.user.clone())), LinkFault::Void));
         }
         Ok(())
     }
@@ -129,19 +130,19 @@ impl Letter {
     /// Who could have used the link.
     pub(super) fn channel(&self, view: &View) -> Channel {
         let is_exposed = |address: &str| view.exposure(&self.user).is_some_and(|record| record.has_address(address));
-        match (&self.mailed_to, self.api_token(), &self.maker) {
+        match (&self.mailed_to, self.api_token(), &self.creator) {
             // The current settings count too, because an older build records nothing in its links.
             (Some(_), ..) if self.is_by_exposed_mail() || view.is_mail_exposed() => Channel::Lesser,
             (Some(address), ..) if is_exposed(address) => Channel::ExposedMailbox,
-            (Some(_), ..) | (None, None, Maker::Operator) => Channel::Trusted,
+            (Some(_), ..) | (None, None, LinkCreator::Operator) => Channel::Trusted,
             (None, Some(id), _) => Channel::of_token(view, id),
-            (None, None, Maker::Person { user, .. }) if view.is_admin(user) => Channel::Trusted,
+            (None, None, LinkCreator::User { user, .. }) if view.is_admin(user) => Channel::Trusted,
             (None, None, _) => Channel::Lesser,
         }
     }
 
     /// Makes the link depend on the API token with this ID.
-    pub(super) fn with_api_token(mut self, id: Option<&str>) -> Letter {
+    pub(super) fn with_api_token(mut self, id: Option<&str>) -> LinkPayload {
         if let Some(dependencies) = &mut self.dependencies {
             dependencies.api_token = id.map(str::to_owned);
         }
@@ -149,7 +150,7 @@ impl Letter {
     }
 
     /// Checks that the API token that created the link still has the rights to create it.
-    pub(super) fn check_api_token(&self, view: &View) -> Result<(), Stop<LinkFault>> {
+    pub(super) fn check_api_token(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
         let Some(id) = self.api_token().filter(|_| !mutants::on(Mutant::LinkOutlivesApiToken)) else { return Ok(()) };
         let is_permitted =
             view.token_access(id).is_some_and(|access| access.check_link_for(view, &self.user).is_ok());

@@ -3,10 +3,10 @@
 
 use zeroize::Zeroizing;
 
-use super::{Letter, Link, LinkFault, LinkPurpose, Maker};
-use crate::ask::{Actor, Context, Decided, Decision, Refusal, Stop};
+use super::{Link, LinkCreator, LinkFault, LinkPayload, LinkPurpose};
 use crate::login::password::LoginFault;
-use crate::login::{AccountFault, sealed};
+use crate::login::{AccountFault, encrypted};
+use crate::request::{Actor, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{DataKey, Enrolment, Permission, Sub, View};
 
 /// A separate label keeps these links from setting a password.
@@ -27,34 +27,34 @@ pub struct ReadEnrolmentLink {
     pub link: Zeroizing<String>,
 }
 
-impl Letter {
+impl LinkPayload {
     /// Whether the link comes from an administrator or the operator.
     pub(super) fn permits_enrolment(&self, view: &View) -> bool {
-        match &self.maker {
-            Maker::Operator => true,
-            Maker::Person { user, .. } => view.is_admin(user) && !self.is_from_help_desk_token(view),
-            Maker::Forgotten => false,
+        match &self.creator {
+            LinkCreator::Operator => true,
+            LinkCreator::User { user, .. } => view.is_admin(user) && !self.is_from_help_desk_token(view),
+            LinkCreator::SelfService => false,
         }
     }
 }
 
 /// Refuses a passkey by invitation if it would be an enrolment that the invitation does not permit.
-pub(super) fn check_invitation(on: &Context<'_>, link: &str) -> Result<(), Stop<LinkFault>> {
-    let letter = Letter::read(on, link)?;
-    let needs_link = on.state.enrolment(&letter.user, on.now.wall).is_some_and(Enrolment::needs_link);
-    match needs_link && !letter.permits_enrolment(on.state) {
+pub(super) fn check_invitation(on: &Context<'_>, link: &str) -> Result<(), EarlyExit<LinkFault>> {
+    let payload = LinkPayload::read(on, link)?;
+    let needs_link = on.state.enrolment(&payload.user, on.now.wall).is_some_and(Enrolment::needs_link);
+    match needs_link && !payload.permits_enrolment(on.state) {
         true => Err(LinkFault::Account(AccountFault::LinkRequired).into()),
         false => Ok(()),
     }
 }
 
 /// Whether this is a valid enrolment link for the user.
-pub(in crate::login) fn link_permits(on: &Context<'_>, link: &str, sub: Sub) -> Result<bool, Stop<LoginFault>> {
-    match Letter::read_as(on, LABEL, link) {
-        Ok(letter) => Ok(letter.sub == sub && letter.permits_enrolment(on.state)),
-        Err(Stop::Refused(LinkFault::NotReady)) => Err(LoginFault::NotReady.into()),
-        Err(Stop::Missing(wanted, _)) if !on.known.is_nowhere(&wanted) => {
-            Err(Stop::Missing(wanted, LoginFault::NotReady))
+pub(in crate::login) fn link_permits(on: &Context<'_>, link: &str, sub: Sub) -> Result<bool, EarlyExit<LoginFault>> {
+    match LinkPayload::read_as(on, LABEL, link) {
+        Ok(payload) => Ok(payload.sub == sub && payload.permits_enrolment(on.state)),
+        Err(EarlyExit::Refused(LinkFault::NotReady)) => Err(LoginFault::NotReady.into()),
+        Err(EarlyExit::Missing(wanted, _)) if !on.known.is_not_found(&wanted) => {
+            Err(EarlyExit::Missing(wanted, LoginFault::NotReady))
         }
         Err(_) => Ok(false),
     }
@@ -75,10 +75,13 @@ impl Decision for MakeEnrolmentLink {
         Some(state.link_permission(&self.user))
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
-            return Err(Stop::Missing(view.newer(DataKey::User(name.to_owned())), Refusal::not_found("user", name)));
+            return Err(EarlyExit::Missing(
+                view.newer(DataKey::User(name.to_owned())),
+                Refusal::not_found("user", name),
+            ));
         };
         let refused = |why: String| Err(Refusal::invalid("link", why).into());
         let token = if let Actor::ApiToken(token) = &self.maker { Some(token) } else { None };
@@ -87,8 +90,8 @@ impl Decision for MakeEnrolmentLink {
             Some(maker) => view
                 .user(maker)
                 .filter(|known| !known.is_disabled && view.is_admin(maker))
-                .map(|known| Maker::Person { user: maker.to_owned(), sub: known.sub }),
-            None => (self.maker == Actor::Operator).then_some(Maker::Operator),
+                .map(|known| LinkCreator::User { user: maker.to_owned(), sub: known.sub }),
+            None => (self.maker == Actor::Operator).then_some(LinkCreator::Operator),
         };
         let Some(maker) = maker else {
             return refused(format!("only an administrator can create a link for {name}"));
@@ -104,11 +107,11 @@ impl Decision for MakeEnrolmentLink {
         if !view.has_sign_in_method(name) {
             return refused(format!("{name} has no sign-in method yet; run: symbolon user invite {name}"));
         }
-        let letter = Letter::new(on, name, user.sub, LinkPurpose::Reset, maker, None);
-        let letter = letter.with_api_token(token.map(|token| &*token.id));
-        let link = sealed::hide_value(on, LABEL, &letter).map(|value| Link {
+        let payload = LinkPayload::new(on, name, user.sub, LinkPurpose::Reset, maker, None);
+        let payload = payload.with_api_token(token.map(|token| &*token.id));
+        let link = encrypted::encrypt_value(on, LABEL, &payload).map(|value| Link {
             address: format!("{}/ui/enroll/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
-            expires: letter.expires(),
+            expires: payload.expires(),
             needs_trusted_mail: true,
         });
         Ok((link, Vec::new()))
@@ -122,7 +125,7 @@ impl Decision for ReadEnrolmentLink {
 
     const NAME: &'static str = "read_enrolment_link";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<String, LinkFault> {
-        Ok((Letter::read_as(on, LABEL, &self.link)?.user, Vec::new()))
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
+        Ok((LinkPayload::read_as(on, LABEL, &self.link)?.user, Vec::new()))
     }
 }

@@ -2,8 +2,8 @@
 
 use zeroize::Zeroizing;
 
-use super::{LABEL, Letter, LinkFault, enrolment, sealed};
-use crate::ask::{Context, Decided, Decision};
+use super::{LABEL, LinkFault, LinkPayload, encrypted, enrolment};
+use crate::request::{Context, Decision, DecisionResult};
 
 /// Returns the login name for which an invitation, reset or enrollment link was created. It does not validate the
 /// link, so the result must neither grant access nor be shown to the visitor.
@@ -18,8 +18,8 @@ impl Decision for ReadLinkOwner {
 
     const NAME: &'static str = "read_link_owner";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<String, LinkFault> {
-        let decrypt = |label| sealed::show_value::<Letter>(on, label, &self.link).ok();
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
+        let decrypt = |label| encrypted::decrypt_value::<LinkPayload>(on, label, &self.link).ok();
         let letter = [LABEL, enrolment::LABEL].into_iter().find_map(decrypt).ok_or(LinkFault::Damaged)?;
         // The attempt must not be attributed to a later user with the same name.
         if on.state.user(&letter.user).is_some_and(|user| user.sub != letter.sub) {

@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use super::{Letter, Link, LinkFault, LinkPurpose, MakeLink};
-use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Stop};
+use super::{Link, LinkFault, LinkPayload, LinkPurpose, MakeLink};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{InvitationDelivery, Member, SentInvitation, View};
+use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
+use crate::state::{CollectionValue, InvitationDelivery, SentInvitation, View};
 use crate::time::Wall;
 
 /// The latest invitation of a user who has no sign-in method.
@@ -24,31 +24,31 @@ pub struct PendingInvitation<'a> {
 impl<'a> PendingInvitation<'a> {
     /// The user's pending invitation, validated as its link would be.
     pub fn of(view: &'a View, user: &str, now: Wall) -> Option<PendingInvitation<'a>> {
-        let (record, letter) = stored(view, user).filter(|_| !view.has_sign_in_method(user))?;
-        let validity = letter.validate(view, now);
+        let (record, payload) = stored(view, user).filter(|_| !view.has_sign_in_method(user))?;
+        let validity = payload.validate(view, now);
         let status = match &validity {
             Ok(()) => record.delivery.code(),
-            Err(Stop::Refused(LinkFault::Ended)) => "expired",
+            Err(EarlyExit::Refused(LinkFault::Ended)) => "expired",
             Err(_) => "invalid",
         };
-        Some(PendingInvitation { created: letter.made, record, status, is_valid: validity.is_ok() })
+        Some(PendingInvitation { created: payload.created, record, status, is_valid: validity.is_ok() })
     }
 }
 
-fn stored<'a>(view: &'a View, user: &str) -> Option<(&'a SentInvitation, Letter)> {
+fn stored<'a>(view: &'a View, user: &str) -> Option<(&'a SentInvitation, LinkPayload)> {
     let record = view.of_user::<SentInvitation>(user, user).filter(|_| view.knows(SentInvitation::COLLECTION))?;
-    Some((record, codec::value_of(&record.content).ok()?))
+    Some((record, codec::from_cbor(&record.content).ok()?))
 }
 
-fn record(view: &View, letter: &Letter, delivery: InvitationDelivery) -> Result<Vec<Change>, Refusal> {
-    let content = codec::bytes_of(letter).into();
-    let record = SentInvitation { sub: letter.sub, content, delivery, problem: String::new() };
-    let change = Change::put(letter.user.as_str(), &record)?;
+fn record(view: &View, payload: &LinkPayload, delivery: InvitationDelivery) -> Result<Vec<Change>, Refusal> {
+    let content = codec::to_cbor(payload).into();
+    let record = SentInvitation { sub: payload.sub, content, delivery, problem: String::new() };
+    let change = Change::put(payload.user.as_str(), &record)?;
     Ok(Vec::from_iter(view.knows(SentInvitation::COLLECTION).then_some(change)))
 }
 
-fn audit_details(user: &str, delivery: InvitationDelivery) -> Details {
-    Details::from_iter([("user".to_owned(), json!(user)), ("delivery".to_owned(), json!(delivery.code()))])
+fn audit_details(user: &str, delivery: InvitationDelivery) -> AuditDetails {
+    AuditDetails::from_iter([("user".to_owned(), json!(user)), ("delivery".to_owned(), json!(delivery.code()))])
 }
 
 /// Records an invitation that [`MakeLink`] has just created.
@@ -72,12 +72,12 @@ impl Decision for RecordInvitation {
         self.like.user.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
+    fn details(&self, _: &View) -> AuditDetails {
         audit_details(&self.like.user, self.delivery)
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
-        Ok(((), record(on.state, &self.like.letter(on, self.address.as_deref())?, self.delivery)?))
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        Ok(((), record(on.state, &self.like.build_payload(on, self.address.as_deref())?, self.delivery)?))
     }
 }
 
@@ -124,14 +124,14 @@ impl Decision for InviteOnce {
         self.request().subject()
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided<InvitationOutcome> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<InvitationOutcome> {
         if on.state.has_sign_in_method(&self.user) {
             return Ok((InvitationOutcome::AlreadySetUp, Vec::new()));
         }
         if on.state.user(&self.user).is_some_and(|user| user.is_disabled) {
             return Ok((InvitationOutcome::Disabled, Vec::new()));
         }
-        let letter = self.request().letter(on, self.address.as_deref())?;
+        let payload = self.request().build_payload(on, self.address.as_deref())?;
         // A link that was only shown may have been lost with the response.
         if let Some(pending) = PendingInvitation::of(on.state, &self.user, on.now.wall)
             && pending.is_valid
@@ -141,10 +141,10 @@ impl Decision for InviteOnce {
         {
             return Ok((InvitationOutcome::AlreadyInvited(pending.record.delivery), Vec::new()));
         }
-        let link = letter.seal(on).ok_or(Refusal::Unavailable)?;
+        let link = payload.encrypt(on).ok_or(Refusal::Unavailable)?;
         let delivery =
             if self.address.is_some() { InvitationDelivery::Unconfirmed } else { InvitationDelivery::Link };
-        Ok((InvitationOutcome::Created(link, letter.made), record(on.state, &letter, delivery)?))
+        Ok((InvitationOutcome::Created(link, payload.created), record(on.state, &payload, delivery)?))
     }
 }
 
@@ -175,12 +175,13 @@ impl Decision for RecordDelivery {
         self.user.clone()
     }
 
-    fn details(&self, _: &View) -> Details {
+    fn details(&self, _: &View) -> AuditDetails {
         audit_details(&self.user, self.delivery())
     }
 
-    fn judge(&self, on: &Context<'_>) -> Decided {
-        let Some((record, _)) = stored(on.state, &self.user).filter(|(_, letter)| letter.made == self.created) else {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let Some((record, _)) = stored(on.state, &self.user).filter(|(_, payload)| payload.created == self.created)
+        else {
             return Ok(((), Vec::new()));
         };
         let delivery = self.delivery();

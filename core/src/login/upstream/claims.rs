@@ -2,13 +2,13 @@
 
 use serde_json::{Map, Value};
 
-use super::Vouched;
+use super::ExternalIdentity;
 use crate::config::Upstream;
 
 /// The most bytes of an upstream claim that is copied into a profile.
 const MAX_CLAIM_BYTES: usize = 256;
 
-impl Vouched {
+impl ExternalIdentity {
     /// Applies the provider's claim mapping. A standard claim whose source is missing is removed.
     pub(crate) fn map_claims(upstream: &Upstream, claims: &mut Map<String, Value>) {
         let mapped: Vec<_> =
@@ -31,27 +31,27 @@ impl Vouched {
     }
 
     /// Whether the provider leaves the groups out because there are too many. Entra ID does so, and names an address where they could be asked for.
-    pub fn has_untold_groups(&self, upstream: &Upstream) -> bool {
+    pub fn has_group_overage(&self, upstream: &Upstream) -> bool {
         let claim = &upstream.groups_claim;
         let is_elsewhere = self.claims.get("_claim_names").is_some_and(|names| names.get(claim).is_some());
         let has_some = self.claims.get("hasgroups").is_some_and(is_true) && claim == "groups";
         !self.has_groups_claim(upstream) && (is_elsewhere || has_some)
     }
 
-    /// Whether the provider says that the e-mail address is verified, and is trusted to say so.
+    /// Whether the provider reports the email address as verified, and is trusted to do so.
     pub(super) fn has_verified_email(&self, upstream: &Upstream) -> bool {
         upstream.trusts_email && self.claims.get("email_verified").is_some_and(is_true)
     }
 
     /// A claim that is text and fits into a profile.
-    pub(super) fn text(&self, claim: &str) -> Option<String> {
+    pub(super) fn string_claim(&self, claim: &str) -> Option<String> {
         let text = self.claims.get(claim)?.as_str()?;
         let fits = !text.is_empty() && text.len() <= MAX_CLAIM_BYTES && !text.chars().any(char::is_control);
         fits.then(|| text.to_owned())
     }
 
     /// The names in a claim: one string, the strings in an array, or the keys of an object that are not false or null.
-    pub(super) fn texts(&self, claim: &str) -> Vec<&str> {
+    pub(super) fn list_claim(&self, claim: &str) -> Vec<&str> {
         match find(&self.claims, claim) {
             Some(Value::String(value)) => vec![value.as_str()],
             Some(Value::Array(values)) => values.iter().filter_map(Value::as_str).collect(),

@@ -1,15 +1,16 @@
-//! Groups that users get from an upstream account. If the configuration maps a group, the provider decides alone who is in it. Groups that have
-//! their names from the directory may have other members, too: the directory removes only those that it added.
+//! Synchronizes a user's groups with their upstream account. For a group that the configuration maps, the provider
+//! alone decides the user's membership. A group named after a directory group may have other members too: the
+//! directory removes only those that it added.
 
 use std::collections::BTreeSet;
 
-use super::{Vouched, is_directory};
-use crate::ask::Change;
+use super::{ExternalIdentity, is_directory};
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{self, Mutant};
+use crate::request::Change;
 use crate::state::{Claimant, Group, Membership, Namespace, Sub, UpstreamIdentity, View};
 
-impl Vouched {
+impl ExternalIdentity {
     /// The changes that put a user into the groups that the provider names, and take them out of the other groups that
     /// the provider manages. If there are too many groups for the provider to name, nothing changes.
     pub(in crate::login) fn memberships(
@@ -19,49 +20,53 @@ impl Vouched {
         user: &str,
         sub: Option<Sub>,
     ) -> Vec<Change> {
-        if self.has_untold_groups(upstream) {
+        if self.has_group_overage(upstream) {
             return Vec::new();
         }
         let belongs = |group: &str| state.is_member(user, group);
         let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
         let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
         let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
-        let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
+        let granted = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
         // A group that has become a role group keeps the members that the directory added before.
-        let is_kept = |group: &str| given.contains(group) && belongs(group) && !mapped.contains(group);
-        let own = self.own_groups(state, upstream, is_kept);
+        let is_kept = |group: &str| granted.contains(group) && belongs(group) && !mapped.contains(group);
+        let own = self.directory_groups(state, upstream, is_kept);
         let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
         let is_new = |group: &str| !belongs(group) || mutants::on(Mutant::DirectoryTakesAll);
-        let gives = |group: &&String| !mapped.contains(group.as_str()) && (given.contains(*group) || is_new(group));
-        let gives: BTreeSet<String> = own.iter().filter(gives).cloned().collect();
+        let grants =
+            |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || is_new(group));
+        let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect();
 
         let mut changes = create_missing(state, upstream, user, &wanted);
-        let enters = wanted.iter().filter(|group| !belongs(group));
-        changes.extend(enters.filter_map(|group| Change::put(Membership::id(user, group), &Membership { sub }).ok()));
-        let mine = mapped.into_iter().chain(given.iter().map(String::as_str)).collect::<BTreeSet<_>>().into_iter();
-        let leaves = mine.filter(|group| !wanted.contains(*group) && belongs(group));
+        let joins = wanted.iter().filter(|group| !belongs(group));
+        changes.extend(joins.filter_map(|group| Change::put(Membership::id(user, group), &Membership { sub }).ok()));
+        let owned = mapped.into_iter().chain(granted.iter().map(String::as_str)).collect::<BTreeSet<_>>().into_iter();
+        let leaves = owned.filter(|group| !wanted.contains(*group) && belongs(group));
         changes.extend(leaves.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
-        if gives != given {
+        if grants != granted {
             // Without a record of the memberships that the directory added, they could never be removed.
-            let Some(mark) = sub.and_then(|sub| marks(upstream, &account, user, sub, gives)) else {
+            let Some(record) = sub.and_then(|sub| record_groups(upstream, &account, user, sub, grants)) else {
                 return Vec::new();
             };
-            changes.push(mark);
+            changes.push(record);
         }
         changes
     }
 
-    /// The groups that this person would get at their first sign-in.
+    /// The groups that this user would receive at their first sign-in.
     pub(in crate::login) fn groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
-        self.own_groups(state, upstream, |_| false).into_iter().chain(self.mapped_groups(state, upstream)).collect()
+        self.directory_groups(state, upstream, |_| false)
+            .into_iter()
+            .chain(self.mapped_groups(state, upstream))
+            .collect()
     }
 
     /// Whether this account is in one of the provider's allowed groups, if there are any.
     pub(super) fn is_allowed(&self, upstream: &Upstream) -> bool {
-        let named = self.texts(&upstream.groups_claim);
+        let named = self.list_claim(&upstream.groups_claim);
         upstream.allowed_groups.is_empty()
             || upstream.allowed_groups.iter().any(|group| contains(upstream, &named, group))
             || mutants::on(Mutant::AllowedGroupsUnchecked)
@@ -69,15 +74,16 @@ impl Vouched {
 
     /// The groups here to which the configuration maps those of the provider.
     fn mapped_groups(&self, state: &View, upstream: &Upstream) -> Vec<String> {
-        let named = self.texts(&upstream.groups_claim);
+        let named = self.list_claim(&upstream.groups_claim);
         let mapped = upstream.groups.iter().filter(|(value, _)| contains(upstream, &named, value));
         let keys = mapped.map(|(_, group)| state.group_key(group));
         keys.filter(|group| is_usable(state, group, Claimant::Automation)).map(str::to_owned).collect()
     }
 
-    /// The groups that have the same names here as in the directory. If a group exists in lower case, all spellings mean that one. Nobody becomes an
-    /// administrator or a helper just because a group elsewhere has the right name, so a role group is included only if `is_kept`.
-    pub(in crate::login) fn own_groups(
+    /// Returns the local groups named after the user's directory groups. A name without an exact match resolves to
+    /// its lowercase form if that group exists. A matching name must not grant the administrator or help desk role,
+    /// so a role group is included only if `is_kept`.
+    pub(in crate::login) fn directory_groups(
         &self,
         state: &View,
         upstream: &Upstream,
@@ -86,21 +92,22 @@ impl Vouched {
         if !is_directory(state, upstream) {
             return BTreeSet::new();
         }
-        let here = |name: &str| {
-            let small = name.to_lowercase();
-            let is_small = state.get::<Group>(name).is_none() && state.get::<Group>(&small).is_some();
-            if is_small { small } else { name.to_owned() }
+        let local_name = |name: &str| {
+            let lower = name.to_lowercase();
+            let use_lower = state.get::<Group>(name).is_none() && state.get::<Group>(&lower).is_some();
+            if use_lower { lower } else { name.to_owned() }
         };
-        let powers = [state.admin_group(), state.helper_group()].map(|group| group.to_lowercase());
-        let has_power = |name: &String| powers.contains(&name.to_lowercase()) && !is_kept(name);
+        let role_groups = [state.admin_group(), state.helper_group()].map(|group| group.to_lowercase());
+        let is_role_group = |name: &String| role_groups.contains(&name.to_lowercase()) && !is_kept(name);
         // A claim mapping may send `x/admins` as `admins`, so only an administrator creates such a group.
         let is_lookalike =
             |name: &str| state.get::<Group>(name).is_none() && state.maps_to_role_group(name) && !is_kept(name);
-        let is_usual =
-            |name: &String| !has_power(name) && !is_lookalike(name) && is_usable(state, name, Claimant::Directory);
+        let is_ordinary = |name: &String| {
+            !is_role_group(name) && !is_lookalike(name) && is_usable(state, name, Claimant::Directory)
+        };
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
-        let own = self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual);
+        let own = self.list_claim(ExternalIdentity::OWN_GROUPS).into_iter().map(local_name).filter(is_ordinary);
         own.filter(|name| Some(name.as_str()) != hbac).collect()
     }
 }
@@ -132,8 +139,14 @@ fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeS
 }
 
 /// The change that records which groups an account gave its owner.
-fn marks(upstream: &Upstream, account: &str, user: &str, sub: Sub, groups: BTreeSet<String>) -> Option<Change> {
-    let given =
-        UpstreamIdentity { groups: Some(groups), ..UpstreamIdentity::of(user, sub, upstream.account_issuer()) };
-    Change::put(UpstreamIdentity::groups_id(account), &given).ok()
+fn record_groups(
+    upstream: &Upstream,
+    account: &str,
+    user: &str,
+    sub: Sub,
+    groups: BTreeSet<String>,
+) -> Option<Change> {
+    let granted =
+        UpstreamIdentity { groups: Some(groups), ..UpstreamIdentity::new(user, sub, upstream.account_issuer()) };
+    Change::put(UpstreamIdentity::groups_id(account), &granted).ok()
 }

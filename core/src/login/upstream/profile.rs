@@ -4,11 +4,11 @@
 //! A record of the address that the source sent last lets the source withdraw exactly what it gave. An address or a
 //! verification that an administrator added stays while the source has none of its own.
 
-use super::{Vouched, is_directory};
-use crate::ask::{Change, Revocation};
+use super::{ExternalIdentity, is_directory};
 use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Revocation};
 use crate::state::{Profile, Sub, UpstreamIdentity, User, View};
 
 /// An email address as a source provides it.
@@ -18,7 +18,7 @@ struct SourceAddress {
     is_verified: bool,
 }
 
-impl Vouched {
+impl ExternalIdentity {
     /// The changes that write a new user's profile, and record this account as its source.
     pub(super) fn create_profile(
         &self,
@@ -30,9 +30,9 @@ impl Vouched {
         let address = self.address(state, upstream, user);
         let profile = Profile {
             sub: Some(sub),
-            picture: self.text("picture").filter(|picture| picture.starts_with("https://")),
-            zoneinfo: self.text("zoneinfo"),
-            locale: self.text("locale"),
+            picture: self.string_claim("picture").filter(|picture| picture.starts_with("https://")),
+            zoneinfo: self.string_claim("zoneinfo"),
+            locale: self.string_claim("locale"),
             email: address.email.clone(),
             email_verified: address.email.as_ref().map(|_| address.is_verified),
             ..self.with_names(Profile::default())
@@ -76,18 +76,18 @@ impl Vouched {
     /// Replaces the display names that the source sends. The others stay, because Apple sends names only once.
     fn with_names(&self, profile: Profile) -> Profile {
         Profile {
-            name: self.text("name").or(profile.name),
-            given_name: self.text("given_name").or(profile.given_name),
-            family_name: self.text("family_name").or(profile.family_name),
-            middle_name: self.text("middle_name").or(profile.middle_name),
-            nickname: self.text("nickname").or(profile.nickname),
+            name: self.string_claim("name").or(profile.name),
+            given_name: self.string_claim("given_name").or(profile.given_name),
+            family_name: self.string_claim("family_name").or(profile.family_name),
+            middle_name: self.string_claim("middle_name").or(profile.middle_name),
+            nickname: self.string_claim("nickname").or(profile.nickname),
             ..profile
         }
     }
 
     /// The address in these claims. It is unverified if it is another user's verified address.
     fn address(&self, state: &View, upstream: &Upstream, user: &str) -> SourceAddress {
-        let email = self.text("email").filter(|email| email.contains('@'));
+        let email = self.string_claim("email").filter(|email| email.contains('@'));
         let is_free =
             |email: &str| !state.is_address_of_another(email, user) || mutants::on(Mutant::SourceTakesAddress);
         let is_verified = self.has_verified_email(upstream) && email.as_deref().is_some_and(is_free);
@@ -119,8 +119,8 @@ impl Vouched {
             || user.sub == Sub::of_upstream(&state.config.cluster, &account, None)
             || mutants::on(Mutant::LinkedAccountUpdatesProfile);
         let shown = Some(identity.name.clone());
-        let is_other_name = shown == self.text("preferred_username") || identity.name == self.subject;
-        let is_address = identity.name.contains('@') && (shown == self.text("email") || !is_other_name);
+        let is_other_name = shown == self.string_claim("preferred_username") || identity.name == self.subject;
+        let is_address = identity.name.contains('@') && (shown == self.string_claim("email") || !is_other_name);
         let email = shown.filter(|_| is_address);
         let is_verified = email.is_some()
             && upstream.trusts_email
@@ -134,7 +134,7 @@ impl Vouched {
         let record = UpstreamIdentity {
             name: address.email.clone().unwrap_or_default(),
             is_email_verified: Some(address.is_verified),
-            ..UpstreamIdentity::of(user, sub, upstream.account_issuer())
+            ..UpstreamIdentity::new(user, sub, upstream.account_issuer())
         };
         Change::put(
             UpstreamIdentity::source_id(&UpstreamIdentity::id(upstream.account_issuer(), &self.subject)),

@@ -1,5 +1,5 @@
-//! Consent: a person is asked whether an app may have what it wants. A consent covers what its page showed, and any
-//! node may show that page.
+//! Asks for, stores and revokes a user's consent to an app's request. A consent covers exactly what its page showed,
+//! and any node may show that page.
 
 use std::collections::BTreeSet;
 
@@ -11,28 +11,28 @@ use super::pushed::RawParams;
 use super::redirect::{App, Redirect};
 use super::unverified::evictions;
 use super::{Authorization, AuthorizationRequest};
-use crate::ask::{Change, Context, Outcome, Question, Revocation, Stop};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{self, Mutant};
-use crate::oauth::details;
+use crate::oauth::authorization_details;
+use crate::request::{Change, Context, EarlyExit, Outcome, Question, Revocation};
 use crate::state::{Client, Consent, DataKey, Mark, MissingData, Scope, WriteKind};
 
 /// What the consent page shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asking {
+pub struct ConsentPrompt {
     /// The app.
     pub app: App,
-    /// The host of the redirect URI, or else its scheme, for people to read.
+    /// The host of the redirect URI, or its scheme if it has no host, for display.
     pub place: String,
-    /// The login name of the person who is asked.
+    /// The user's login name.
     pub user: String,
-    /// The scopes, each with its description, and whether it is new since the person's last consent.
+    /// Each scope's name and description, and whether it is new since the user's last consent.
     pub scopes: Vec<(String, String, bool)>,
     /// Claims that the app asks for by name.
     pub claims: BTreeSet<String>,
-    /// The authorization details (RFC 9396): the type of each, and its other fields in words.
+    /// The authorization details (RFC 9396): each one's type, and a readable summary of its other fields.
     pub details: Vec<(String, String)>,
-    /// The query that the consent form has to send back. It proves that this person saw the consent page.
+    /// The query that the consent form must submit. It proves that this user saw the consent page.
     pub request: String,
     /// Present if a self-registered client requests an MCP server.
     pub mcp: Option<McpConsent>,
@@ -51,44 +51,44 @@ pub struct McpConsent {
     pub is_local: bool,
 }
 
-/// A person allows what the consent page showed.
-pub struct Allow {
+/// Records that the user approved the request on the consent page.
+pub struct GrantConsent {
     /// The query that came with the consent page.
     pub request: String,
-    /// The person's session.
+    /// The user's session cookie.
     pub cookie: Zeroizing<String>,
 }
 
-/// A person withdraws their consent for an app. All grants and tokens that the app has for them end.
-pub struct TakeBack {
-    /// The login name of the person.
+/// Revokes a user's consent for an app, and all of the app's grants and tokens for that user.
+pub struct RevokeConsent {
+    /// The user's login name.
     pub user: String,
     /// The app.
     pub client: String,
 }
 
 impl AuthorizationRequest<'_> {
-    /// Answers with a code, or with the consent page if the person has to be asked first.
+    /// Returns a code, or the consent page if consent is required first.
     pub(super) fn with_consent(&self, session: &Session) -> Outcome<Authorization> {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
         let client = &redirect.client;
         let is_allowed = self.progress.as_ref().is_some_and(|progress| progress.is_allowed_by(session));
         // Authorization details stand for a single act, such as a payment. An earlier consent never covers the next one.
-        let asks_always = params.must_consent || redirect.is_open_to_others() || !params.details.is_empty();
+        let asks_always = params.prompt_consent || redirect.is_interceptable() || !params.details.is_empty();
         let is_asked = client.consent_required == Some(true) && !mutants::on(Mutant::ConsentUnasked);
         let asks = is_asked || client.is_self_registered == Some(true) || asks_always;
-        let known = on.state.consent(&session.user, &redirect.key);
-        let covers = |known: &Consent| known.covers(&shown(on, session, params, redirect));
-        if is_allowed || !asks || !asks_always && known.is_some_and(covers) {
-            return self.code(session);
+        let stored = on.state.consent(&session.user, &redirect.key);
+        let covers = |stored: &Consent| stored.covers(&requested_consent(on, session, params, redirect));
+        if is_allowed || !asks || !asks_always && stored.is_some_and(covers) {
+            return self.issue_code(session);
         }
-        let answer = match params.must_not_ask {
+        let answer = match params.prompt_none {
             true => redirect.refuse(on, "consent_required", "user consent is required"),
-            false => self.ask(session, known),
+            false => self.consent_page(session, stored),
         };
         match asks_always {
             true => Outcome::answer(answer),
-            // The person may have given their consent on another node.
+            // The user may have consented on another node.
             false => {
                 let id = Consent::id(&session.user, &redirect.key);
                 Outcome::Missing(on.state.newer(DataKey::Consent(id)), answer)
@@ -96,53 +96,54 @@ impl AuthorizationRequest<'_> {
         }
     }
 
-    fn ask(&self, session: &Session, known: Option<&Consent>) -> Authorization {
+    fn consent_page(&self, session: &Session, stored: Option<&Consent>) -> Authorization {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
-        let progress = self.progress.clone().unwrap_or_else(|| Progress::begun(on, self.query));
+        let progress = self.progress.clone().unwrap_or_else(|| Progress::new(on, self.query));
         let progress = progress.shown_to(session);
-        let Some(request) = progress.mark(on, self.query) else {
+        let Some(request) = progress.append_to(on, self.query) else {
             return Authorization::NotNow("this node is not ready");
         };
         let scope = |name: &str| {
             let description = on.state.get::<Scope>(name).map(|scope| scope.description.clone()).unwrap_or_default();
-            (name.to_owned(), description, known.is_some_and(|known| !known.scopes.contains(name)))
+            (name.to_owned(), description, stored.is_some_and(|stored| !stored.scopes.contains(name)))
         };
-        let Consent { scopes, claims, .. } = shown(on, session, params, redirect);
-        Authorization::Consent(Box::new(Asking {
+        let Consent { scopes, claims, .. } = requested_consent(on, session, params, redirect);
+        Authorization::Consent(Box::new(ConsentPrompt {
             app: redirect.app(),
-            place: redirect.place().to_owned(),
+            place: redirect.display_host().to_owned(),
             user: session.user.clone(),
             scopes: scopes.iter().map(|name| scope(name)).collect(),
             claims,
-            details: params.details.iter().map(details::words).collect(),
+            details: params.details.iter().map(authorization_details::describe).collect(),
             request,
             mcp: params.mcp.as_ref().map(|mcp| McpConsent {
                 server: mcp.name.clone(),
                 resource: mcp.resource.clone(),
                 publisher: redirect.publisher().map(str::to_owned),
-                is_local: crate::uri::is_on_this_machine(redirect.address),
+                is_local: crate::uri::is_on_this_machine(redirect.uri),
             }),
         }))
     }
 }
 
 /// The consent that this request asks for, as its page shows it.
-fn shown(on: &Context<'_>, session: &Session, params: &Params<'_>, redirect: &Redirect<'_>) -> Consent {
-    let texts = |texts: &[String]| texts.iter().cloned().collect::<BTreeSet<_>>();
+fn requested_consent(on: &Context<'_>, session: &Session, params: &Params<'_>, redirect: &Redirect<'_>) -> Consent {
+    let to_set = |to_set: &[String]| to_set.iter().cloned().collect::<BTreeSet<_>>();
     Consent {
         scopes: params.scope.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect(),
-        claims: &texts(&params.told.userinfo) | &texts(&params.told.id_token),
+        claims: &to_set(&params.claims.userinfo) | &to_set(&params.claims.id_token),
         resources: match &params.mcp {
             Some(mcp) => mcp.consent_entries(on.state, &session.user),
-            None => texts(&params.resources),
+            None => to_set(&params.resources),
         },
-        addresses: [redirect.address.to_owned()].into(),
+        addresses: [redirect.uri.to_owned()].into(),
         ..Consent::default()
     }
 }
 
-impl Question for Allow {
-    /// The query with which the authorization request continues; `None` if nothing proves that this person saw the consent page.
+impl Question for GrantConsent {
+    /// The query with which the authorization request continues, or `None` without proof that this user saw the
+    /// consent page.
     type Answer = Option<String>;
 
     const NAME: &'static str = "allow_app";
@@ -160,15 +161,15 @@ impl Question for Allow {
         let Some(progress) = progress.filter(|progress| progress.was_shown_to(&session)) else {
             return none();
         };
-        let Ok(sent) = RawParams::read(on, query, true) else { return none() };
-        let redirect = match Redirect::read(on, &sent.form) {
+        let Ok(raw) = RawParams::read(on, query, true) else { return none() };
+        let redirect = match Redirect::read(on, &raw.form) {
             Ok(redirect) => redirect,
-            Err(Stop::Work(work)) => return Outcome::Work(work),
+            Err(EarlyExit::Work(work)) => return Outcome::Work(work),
             Err(_) => return none(),
         };
-        let Ok(params) = Params::read(on, &sent, &redirect) else { return none() };
-        let Some(next) = progress.allowed().mark(on, query) else { return none() };
-        match remember(on, &session, &params, &redirect) {
+        let Ok(params) = Params::read(on, &raw, &redirect) else { return none() };
+        let Some(next) = progress.with_consent().append_to(on, query) else { return none() };
+        match store_consent(on, &session, &params, &redirect) {
             Some(changes) => Outcome::Done { answer: Some(next), changes },
             None => none(),
         }
@@ -176,7 +177,7 @@ impl Question for Allow {
 }
 
 /// The changes that store a consent. `None` if it is too large.
-fn remember(
+fn store_consent(
     on: &Context<'_>,
     session: &Session,
     params: &Params<'_>,
@@ -188,13 +189,14 @@ fn remember(
         marks: Some(on.state.known_marks(&Mark::of_access(user, key))),
         given: on.now.wall,
         sub: Some(session.sub),
-        client_name: (!redirect.is_stored())
-            .then(|| format!("{} ({})", redirect.client.name, redirect.publisher().unwrap_or(redirect.place()))),
-        ..shown(on, session, params, redirect)
+        client_name: (!redirect.is_stored()).then(|| {
+            format!("{} ({})", redirect.client.name, redirect.publisher().unwrap_or(redirect.display_host()))
+        }),
+        ..requested_consent(on, session, params, redirect)
     };
-    // Where any program on the machine could receive the answer, the person is asked each time. A client without a
-    // stored profile still needs a record for the list of connected apps, which covers no later request.
-    if redirect.is_open_to_others() {
+    // If any local program could receive the response, consent is required every time. A client without a stored
+    // profile still needs a record for the list of connected apps, but that record covers no later request.
+    if redirect.is_interceptable() {
         if redirect.is_stored() {
             return Some(Vec::new());
         }
@@ -208,7 +210,7 @@ fn remember(
     Some([change].into_iter().chain(evicted).collect())
 }
 
-impl Question for TakeBack {
+impl Question for RevokeConsent {
     type Answer = ();
 
     const NAME: &'static str = "take_back_access";
@@ -222,11 +224,11 @@ impl Question for TakeBack {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let TakeBack { user, client } = self;
+        let RevokeConsent { user, client } = self;
         let id = Consent::id(user, client);
         if on.state.get::<Consent>(&id).is_none() {
             let wanted = on.state.newer(DataKey::Consent(id.clone()));
-            if !on.known.is_nowhere(&wanted) {
+            if !on.known.is_not_found(&wanted) {
                 return Outcome::Missing(wanted, ());
             }
             // Without a consent the app may still have tokens: because it needs none, or because no node that can be

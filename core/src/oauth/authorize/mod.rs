@@ -1,22 +1,24 @@
-//! The authorization endpoint (RFC 6749, section 4.1; OpenID Connect Core, section 3.1.2): an app sends a browser here, which returns with a code.
-//! The endpoint stores no requests: the URL holds the request and its sealed progress, and the code is a sealed value, too.
+//! The authorization endpoint (RFC 6749, section 4.1; OpenID Connect Core, section 3.1.2).
+//!
+//! It stores no requests. The URL carries the request and its encrypted progress, and the authorization code is also
+//! a self-contained encrypted value.
 
 mod consent;
-mod fresh;
-mod object;
 mod params;
 mod progress;
 mod pushed;
+mod reauthentication;
 mod redirect;
 mod refusal;
+mod request_object;
 mod saml_handover;
 mod site;
 mod unverified;
 
-pub use consent::{Allow, Asking, McpConsent, TakeBack};
-pub use fresh::NeedsFreshSignIn;
+pub use consent::{ConsentPrompt, GrantConsent, McpConsent, RevokeConsent};
 pub use progress::ConfirmSignIn;
-pub use pushed::{PushRequest, Pushed};
+pub use pushed::{ParResponse, PushRequest};
+pub use reauthentication::NeedsFreshSignIn;
 pub use redirect::App;
 pub(crate) use saml_handover::Handover;
 pub(crate) use site::site_sign_in_url;
@@ -35,27 +37,29 @@ use self::redirect::Redirect;
 use super::grants::{Code, SignIn};
 use super::{Form, sealed};
 use super::{backchannel_logout, pairwise};
-use crate::ask::{ArbiterReply, ArbiterRequest, Change, Context, Outcome, Question, Stop, Work};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{self, Mutant};
+use crate::request::{ArbiterReply, ArbiterRequest, Change, Context, EarlyExit, Outcome, Question, Work};
 use crate::state::{Activity, Capability, Client, DenialReason, EntryId, McpClientKind, View};
 use crate::time::Wall;
 
-pub(super) use self::fresh::Reauthentication;
-pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted, granted_with_defaults};
-pub(super) use self::redirect::is_same;
+pub(super) use self::params::{
+    MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped_scopes, granted_scopes, granted_with_defaults,
+};
+pub(super) use self::reauthentication::Reauthentication;
+pub(super) use self::redirect::redirect_matches;
 
 /// An authorization code is valid for this long.
 const CODE_TTL_MS: u64 = 50_000;
 /// The use of a pushed request is remembered for this long.
-const PUSHED_MEMORY_MS: u64 = 3600 * 1000;
+const USED_REQUEST_TTL_MS: u64 = 3600 * 1000;
 
-/// The `error_description` for an app that the person may not use.
-const MAY_NOT_USE: &str = "the user is not allowed to use this client";
+/// The `error_description` for an app that the user may not use.
+const USER_NOT_ALLOWED: &str = "the user is not allowed to use this client";
 
 /// An authorization request that a browser sends.
 pub struct Authorize {
-    /// The query, without the sealed progress behind it.
+    /// The query, without the trailing `progress` parameter.
     query: String,
     progress: Option<String>,
     /// The session of the browser, if it has one.
@@ -65,18 +69,18 @@ pub struct Authorize {
 /// What the browser does next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Authorization {
-    /// The browser is redirected to this address of the app, with a code or an error.
+    /// Redirect the browser to this URL of the app, which carries a code or an error.
     Back(String),
     /// The browser posts a form to the app (OAuth 2.0 Form Post Response Mode).
     Post {
         /// The app's name.
         app: String,
-        /// The app's address.
+        /// The app's URL to which the form is posted.
         address: String,
         /// The fields of the form.
         fields: Vec<(&'static str, String)>,
     },
-    /// The person signs in first.
+    /// The user must sign in first.
     SignIn {
         /// The app.
         app: App,
@@ -85,9 +89,9 @@ pub enum Authorization {
         /// The login name that the app expects.
         hint: Option<String>,
     },
-    /// The person is asked whether the app may have what it wants.
-    Consent(Box<Asking>),
-    /// The person may not use the app, and sees a page that explains why.
+    /// Show the consent page.
+    Consent(Box<ConsentPrompt>),
+    /// The user may not use the app. Show a page that explains why.
     Barred(Box<AccessDenied>),
     /// The client or its redirect URI is unknown or invalid, so the browser is not redirected (RFC 6749, section 4.1.2.1).
     Broken {
@@ -98,20 +102,20 @@ pub enum Authorization {
         /// What was received.
         received: String,
     },
-    /// This node cannot answer now.
+    /// This node is temporarily unable to handle the request.
     NotNow(&'static str),
 }
 
-/// Somebody who signed in for an app that they may not use.
+/// The content of the page for a signed-in user who may not use an app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessDenied {
     /// The app.
     pub app: App,
-    /// Their login name.
+    /// The user's login name.
     pub user: String,
-    /// Why the person may not use the app.
+    /// The reason for the denial.
     pub why: DenialReason,
-    /// The query with which the request begins anew.
+    /// The query that restarts the request.
     pub request: String,
     /// The query with which the browser goes back to the app, without a code.
     pub back: String,
@@ -122,7 +126,7 @@ struct AuthorizationRequest<'a> {
     on: &'a Context<'a>,
     /// The query without its progress.
     query: &'a str,
-    sent: &'a RawParams,
+    raw: &'a RawParams,
     redirect: Redirect<'a>,
     params: Params<'a>,
     progress: Option<Progress>,
@@ -135,12 +139,12 @@ impl Authorize {
         Authorize { query: query.to_owned(), progress: progress.map(str::to_owned), cookie }
     }
 
-    /// The query with which a person refuses a request, whatever progress it has made.
+    /// Builds the query with which the user denies a request, at any stage.
     pub fn refusal(query: &str) -> String {
         let form = Form::read(query.as_bytes()).unwrap_or_default();
         // For an MCP client, the progress stays as proof that the user saw the consent page.
         let keeps_progress = form.get("client_id").is_some_and(|id| McpClientKind::of(id).is_some());
-        progress::refused(if keeps_progress { query } else { progress::split(query).0 })
+        progress::refusal_query(if keeps_progress { query } else { progress::split(query).0 })
     }
 }
 
@@ -159,40 +163,39 @@ impl Question for Authorize {
 }
 
 impl Authorize {
-    /// Reads the request, and answers it. The answer in a [`Stop`] never redirects the browser to an app.
-    fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
+    /// Reads the request, and answers it. The answer in a [`EarlyExit`] never redirects the browser to an app.
+    fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, EarlyExit<Box<Authorization>>> {
         if site::is_request(&self.query) {
             return site::authorize(on, &self.query, self.cookie.clone());
         }
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
-        let sent = RawParams::read(on, &self.query, progress.is_some())?;
-        if let Some(answer) = self.hand_over_to_saml(on.state, &sent.form) {
+        let raw = RawParams::read(on, &self.query, progress.is_some())?;
+        if let Some(answer) = self.hand_over_to_saml(on.state, &raw.form) {
             return Ok(Outcome::answer(answer));
         }
-        if let Some(outcome) = self.before_fetching(on, &sent.form) {
+        if let Some(outcome) = self.before_fetching(on, &raw.form) {
             return Ok(outcome);
         }
-        let mut redirect = Redirect::read(on, &sent.form)?;
-        if let Some(why) = self.progress.as_deref().and_then(progress::refusal) {
+        let mut redirect = Redirect::read(on, &raw.form)?;
+        if let Some(reason) = self.progress.as_deref().and_then(progress::refusal) {
             redirect.returns_errors = redirect.returns_errors || self.is_refused_by_user(on);
-            return Ok(Outcome::answer(redirect.refuse(on, "access_denied", why)));
+            return Ok(Outcome::answer(redirect.refuse(on, "access_denied", reason)));
         }
-        let params = match Params::read(on, &sent, &redirect) {
+        let params = match Params::read(on, &raw, &redirect) {
             Ok(params) => params,
             Err(fault) => return Ok(Outcome::answer(redirect.refuse(on, fault.error, &fault.description))),
         };
-        // The sealed progress is bound to the query in front of it, which must not change any more. The query got its
-        // `ui_locales` before.
-        let query = if progress.is_none() { sent.with_languages(&self.query) } else { self.query.as_str().into() };
-        let asked = AuthorizationRequest { on, query: &query, sent: &sent, redirect, params, progress };
-        let Some(cookie) = self.cookie.clone() else { return Ok(asked.answer(None)) };
+        // The progress is bound to the exact query, so `ui_locales` can be added only before there is any progress.
+        let query = if progress.is_none() { raw.with_languages(&self.query) } else { self.query.as_str().into() };
+        let request = AuthorizationRequest { on, query: &query, raw: &raw, redirect, params, progress };
+        let Some(cookie) = self.cookie.clone() else { return Ok(request.answer(None)) };
         Ok(match (OpenSession { cookie }).decide(on) {
-            Outcome::Done { answer: Ok(session), .. } => asked.answer(Some(&session)),
-            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => asked.answer(None),
+            Outcome::Done { answer: Ok(session), .. } => request.answer(Some(&session)),
+            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => request.answer(None),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
                 Outcome::answer(Authorization::NotNow("this node is still starting"))
             }
-            Outcome::Missing(wanted, _) => match asked.answer(None) {
+            Outcome::Missing(wanted, _) => match request.answer(None) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Outcome::Missing(wanted, answer),
                 Outcome::Work(work) => Outcome::Work(work),
             },
@@ -208,68 +211,68 @@ impl AuthorizationRequest<'_> {
             let sub =
                 pairwise::subject(self.on.state, self.redirect.id, &self.redirect.client, &session.user, session.sub)
                     .ok();
-            self.params.expects.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
+            self.params.expected_sub.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
         };
         match session.filter(|session| self.is_fresh(session)) {
-            Some(session) if is_expected(session) => match self.barring_app(session) {
+            Some(session) if is_expected(session) => match self.denied_app(session) {
                 None => self.with_consent(session),
-                Some((app, why)) => Outcome::Missing(
+                Some((app, reason)) => Outcome::Missing(
                     self.on.state.newer_use(&session.user, &app.id),
-                    self.turn_away(session, app, why),
+                    self.deny_access(session, app, reason),
                 ),
             },
             Some(session) if self.proves_sign_in(session) => {
                 refuse("login_required", "the signed-in user does not match id_token_hint")
             }
-            _ if self.params.must_not_ask => refuse("login_required", "the user must sign in"),
+            _ if self.params.prompt_none => refuse("login_required", "the user must sign in"),
             _ => Outcome::answer(self.sign_in()),
         }
     }
 
     /// The app that the user may not use, and why: the client, or an MCP server among the requested resources.
-    fn barring_app(&self, session: &Session) -> Option<(App, DenialReason)> {
+    fn denied_app(&self, session: &Session) -> Option<(App, DenialReason)> {
         let view = self.on.state;
         let mut resources = self.params.resources.iter();
-        if let Some((id, why)) =
-            resources.find_map(|url| view.barred_mcp_server(&session.user, url, session.is_mfa()))
+        if let Some((id, reason)) =
+            resources.find_map(|url| view.denied_mcp_server(&session.user, url, session.is_mfa()))
         {
             let name = view.get::<Client>(id).map(|server| server.name.clone()).unwrap_or_default();
             let client = &self.redirect.client;
             let returns_to =
-                if client.is_self_registered == Some(true) { self.redirect.place() } else { &client.name };
+                if client.is_self_registered == Some(true) { self.redirect.display_host() } else { &client.name };
             let returns_to = Some(returns_to.to_owned());
-            return Some((App { id: id.to_owned(), name, returns_to, ..App::default() }, why));
+            return Some((App { id: id.to_owned(), name, returns_to, ..App::default() }, reason));
         }
-        session.may_use(view, &self.redirect.key).err().map(|why| (self.redirect.app(), why))
+        session.may_use(view, &self.redirect.key).err().map(|reason| (self.redirect.app(), reason))
     }
 
-    fn turn_away(&self, session: &Session, app: App, why: DenialReason) -> Authorization {
-        if self.params.must_not_ask {
-            let error = if why == DenialReason::NoSecondFactor { "interaction_required" } else { "access_denied" };
-            return self.redirect.refuse(self.on, error, MAY_NOT_USE);
+    fn deny_access(&self, session: &Session, app: App, reason: DenialReason) -> Authorization {
+        if self.params.prompt_none {
+            let error = if reason == DenialReason::NoSecondFactor { "interaction_required" } else { "access_denied" };
+            return self.redirect.refuse(self.on, error, USER_NOT_ALLOWED);
         }
         // The way back to an untrusted redirect URI needs proof that the user saw this page.
-        let shown = || Progress::begun(self.on, self.query).shown_to(session).mark(self.on, self.query);
+        let shown = || Progress::new(self.on, self.query).shown_to(session).append_to(self.on, self.query);
         let shown = if self.redirect.returns_errors { None } else { shown() };
         Authorization::Barred(Box::new(AccessDenied {
             app,
             user: session.user.clone(),
-            why,
+            why: reason,
             request: self.query.to_owned(),
-            back: progress::barred(shown.as_deref().unwrap_or(self.query)),
+            back: progress::denial_query(shown.as_deref().unwrap_or(self.query)),
         }))
     }
 
-    /// Whether the person signed in recently enough for this request.
+    /// Whether the user signed in recently enough for this request.
     fn is_fresh(&self, session: &Session) -> bool {
         if !session.can_be_fresh() {
-            return !self.params.must_ask && self.params.max_age_s.is_none();
+            return !self.params.prompt_login && self.params.max_age_s.is_none();
         }
         let age_s = self.on.now.wall.seconds().saturating_sub(session.authenticated.seconds());
         // `max_age=0` is equivalent to `prompt=login` (OpenID Connect Core, section 3.1.2.1).
-        let must_ask =
-            self.params.must_ask || self.params.max_age_s.is_some_and(|most_s| most_s == 0 || age_s > most_s);
-        !must_ask || self.proves_sign_in(session)
+        let needs_login =
+            self.params.prompt_login || self.params.max_age_s.is_some_and(|max_s| max_s == 0 || age_s > max_s);
+        !needs_login || self.proves_sign_in(session)
     }
 
     fn proves_sign_in(&self, session: &Session) -> bool {
@@ -278,8 +281,8 @@ impl AuthorizationRequest<'_> {
 
     fn sign_in(&self) -> Authorization {
         // Pushed and signed requests expire soon, and typing a password may take longer. The sealed progress lets them continue.
-        let request = match self.sent.pushed.is_some() || self.sent.is_signed {
-            true => Progress::begun(self.on, self.query).mark(self.on, self.query),
+        let request = match self.raw.pushed.is_some() || self.raw.is_signed {
+            true => Progress::new(self.on, self.query).append_to(self.on, self.query),
             false => Some(self.query.to_owned()),
         };
         match request {
@@ -292,13 +295,15 @@ impl AuthorizationRequest<'_> {
         }
     }
 
-    fn code(&self, session: &Session) -> Outcome<Authorization> {
+    fn issue_code(&self, session: &Session) -> Outcome<Authorization> {
         let (on, view, redirect, params) = (self.on, self.on.state, &self.redirect, &self.params);
         let not_ready = || Outcome::answer(Authorization::NotNow("this node is not ready"));
         let Some(signer) = view.signer.as_ref().filter(|_| view.may(Activity::Issue(on.now))) else {
             return not_ready();
         };
         let (grant, arbiter) = match on.known.arbitrated() {
+            // Without PKCE, only single use protects a stolen code, so the code needs an arbiter that enforces it
+            // across nodes.
             None if params.challenge.is_none() && issuer_may_arbitrate(view) => {
                 let (user, ttl) = (session.sub, Duration::from_millis(CODE_TTL_MS));
                 return Outcome::Work(Work::Arbitrate(ArbiterRequest::Choose { user, ttl }));
@@ -309,41 +314,41 @@ impl AuthorizationRequest<'_> {
         let code = Code {
             grant,
             client: redirect.id.to_owned(),
-            redirect_uri: redirect.is_named.then(|| redirect.address.to_owned()),
+            redirect_uri: redirect.is_explicit.then(|| redirect.uri.to_owned()),
             challenge: params.challenge,
             nonce: params.nonce.map(str::to_owned),
             expires: Wall(on.now.wall.0.saturating_add(CODE_TTL_MS)),
             sign_in: SignIn {
-                ends: if params.stays_connected() {
+                expires: if params.has_offline_access() {
                     on.now.wall.after(on.state.offline_ttl())
                 } else {
                     session.expires
                 },
-                told: params.told.clone(),
+                claims: params.claims.clone(),
                 resources: params.resources.clone(),
                 details: params.details_as_text(),
                 dropped_scope: params.dropped_scope.clone(),
                 ..SignIn::new(on, session, &redirect.key, params.scope.clone())
             }
             .for_mcp(view, params.mcp.as_ref().map(|mcp| &mcp.grant)),
-            key: params.key.map(str::to_owned),
+            dpop_jkt: params.dpop_jkt.map(str::to_owned),
             arbiter,
         };
         match sealed::seal(on, code.kind(), signer, &code) {
             Some(code) => {
                 let visit = backchannel_logout::remember_client(view, session, redirect.id, &redirect.client);
-                let changes = self.used().into_iter().chain(visit).collect();
-                Outcome::Done { answer: redirect.back(on, &[("code", &code)]), changes }
+                let changes = self.consume_pushed().into_iter().chain(visit).collect();
+                Outcome::Done { answer: redirect.respond(on, &[("code", &code)]), changes }
             }
             None => not_ready(),
         }
     }
 
-    /// Marks a pushed request as used: it gives one code only.
-    fn used(&self) -> Vec<Change> {
-        let expiry = Wall(self.on.now.wall.0.saturating_add(PUSHED_MEMORY_MS));
-        let void = |id| Change::Void { entry: EntryId::pushed(id), expiry, owner: None };
-        self.sent.pushed.map(void).into_iter().collect()
+    /// Marks a pushed request as used, because it may yield only one code.
+    fn consume_pushed(&self) -> Vec<Change> {
+        let expiry = Wall(self.on.now.wall.0.saturating_add(USED_REQUEST_TTL_MS));
+        let mark_used = |id| Change::Void { entry: EntryId::pushed(id), expiry, owner: None };
+        self.raw.pushed.map(mark_used).into_iter().collect()
     }
 }
 
@@ -354,7 +359,7 @@ fn issuer_may_arbitrate(view: &View) -> bool {
     !view.config.tokens.strict_codes && view.supports(capability) && is_universal
 }
 
-fn broken(app: Option<&str>, problem: &'static str, received: &str) -> Box<Authorization> {
+fn error_page(app: Option<&str>, problem: &'static str, received: &str) -> Box<Authorization> {
     let (app, received) = (app.map(str::to_owned), received.chars().take(300).collect());
     Box::new(Authorization::Broken { app, problem, received })
 }

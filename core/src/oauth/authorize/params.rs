@@ -1,20 +1,20 @@
-//! The parameters of an authorization request (RFC 6749, section 4.1.1), each checked. The same checks apply to
-//! requests that a browser brings and to pushed ones.
+//! Validates the parameters of an authorization request (RFC 6749, section 4.1.1), whether it comes from a browser or
+//! was pushed.
 
 use serde_json::{Map, Value};
 
 use super::pushed::{RawParams, UNSIGNED};
 use super::redirect::Redirect;
-use crate::ask::Context;
-use crate::oauth::claims::{OFFLINE_ACCESS, may_have};
+use crate::oauth::claims::{OFFLINE_ACCESS, allows_standard_scope};
 use crate::oauth::grants::{RequestedClaims, find_target};
 use crate::oauth::keycloak::scopes;
 use crate::oauth::mcp::McpRequest;
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::oauth::{Form, OAuthError, details, jwt};
+use crate::oauth::{Form, OAuthError, authorization_details, jwt};
+use crate::request::Context;
 use crate::state::{Client, Scope};
 
-/// The most bytes of `state`. Gateways put whole requests of their own into it.
+/// The maximum length of `state`. It is large because gateways store entire requests in it.
 const MAX_STATE_BYTES: usize = 4096;
 /// The most bytes of `nonce`, which travels within the authorization code.
 const MAX_NONCE_BYTES: usize = 1024;
@@ -22,11 +22,11 @@ const MAX_NONCE_BYTES: usize = 1024;
 pub(in crate::oauth) const MAX_SCOPE_BYTES: usize = 1024;
 /// The most bytes of the dropped scopes that a grant records.
 const MAX_DROPPED_SCOPE_BYTES: usize = 256;
-/// Claims that one request names.
+/// The maximum number of claims in the `claims` parameter.
 const MAX_CLAIMS: usize = 64;
 /// The most bytes of the name of a claim.
 const MAX_CLAIM_BYTES: usize = 128;
-/// Resources that one request names.
+/// The maximum number of `resource` parameters.
 const MAX_RESOURCES: usize = 16;
 
 /// The error if no requested scope can be granted. Single unknown scopes are ignored (OpenID Connect Core, section 3.1.2.1), but a token without any
@@ -41,37 +41,37 @@ pub(super) struct Params<'a> {
     pub nonce: Option<&'a str>,
     pub challenge: Option<[u8; 32]>,
     /// `prompt=none`: an error instead of a page.
-    pub must_not_ask: bool,
-    /// `prompt=login`: the person signs in again.
-    pub must_ask: bool,
-    /// `prompt=consent`: the person is asked again.
-    pub must_consent: bool,
+    pub prompt_none: bool,
+    /// `prompt=login` or `prompt=select_account`: the user must sign in again.
+    pub prompt_login: bool,
+    /// `prompt=consent`: the user must consent again.
+    pub prompt_consent: bool,
     pub max_age_s: Option<u64>,
     /// The `sub` that the app expects, by `id_token_hint` or `claims`; `Some(None)` if the hint cannot be read.
-    pub expects: Option<Option<String>>,
+    pub expected_sub: Option<Option<String>>,
     pub login_hint: Option<&'a str>,
-    pub told: RequestedClaims,
+    pub claims: RequestedClaims,
     pub resources: Vec<String>,
     /// The authorization details (RFC 9396).
     pub details: Vec<Value>,
     /// The thumbprint of the DPoP key to which the app binds the code (`dpop_jkt`).
-    pub key: Option<&'a str>,
+    pub dpop_jkt: Option<&'a str>,
     /// Present if a self-registered client requests an MCP server.
     pub mcp: Option<McpRequest>,
 }
 
 impl<'a> Params<'a> {
-    pub fn read(on: &Context<'_>, sent: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, OAuthError> {
-        let (form, client) = (&sent.form, &*redirect.client);
-        check_kind(sent, client)?;
+    pub fn read(on: &Context<'_>, raw: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, OAuthError> {
+        let (form, client) = (&raw.form, &*redirect.client);
+        check_kind(raw, client)?;
         let nonce = form.get("nonce");
         if form.get("state").is_some_and(|state| state.len() > MAX_STATE_BYTES) {
-            return wrong("state must not exceed 4096 bytes");
+            return invalid_request("state must not exceed 4096 bytes");
         }
         if nonce.is_some_and(|nonce| nonce.len() > MAX_NONCE_BYTES) {
-            return wrong("nonce must not exceed 1024 bytes");
+            return invalid_request("nonce must not exceed 1024 bytes");
         }
-        let mcp = McpRequest::read(on.state, form, (&redirect.key, client), redirect.address)?;
+        let mcp = McpRequest::read(on.state, form, (&redirect.key, client), redirect.uri)?;
         let scope = mcp
             .as_ref()
             .map_or_else(|| granted_with_defaults(on, client, form.get("scope")), |mcp| mcp.scope.clone());
@@ -82,32 +82,33 @@ impl<'a> Params<'a> {
             return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total"));
         }
         let prompts: Vec<&str> = form.get("prompt").unwrap_or_default().split(' ').collect();
-        let must_not_ask = prompts.contains(&"none");
-        if must_not_ask && prompts.len() > 1 {
-            return wrong("prompt=none cannot be combined with other prompt values");
+        let prompt_none = prompts.contains(&"none");
+        if prompt_none && prompts.len() > 1 {
+            return invalid_request("prompt=none cannot be combined with other prompt values");
         }
         let max_age_s = form.get("max_age").map(str::parse).transpose();
-        let Ok(max_age_s) = max_age_s else { return wrong("max_age must be a whole number of seconds") };
-        let (told, named) = claims(form)?;
-        if form.get("dpop_jkt").is_some_and(|key| jwt::exact::<32>(key).is_none()) {
-            return wrong("dpop_jkt must be a base64url-encoded SHA-256 JWK thumbprint");
+        let Ok(max_age_s) = max_age_s else { return invalid_request("max_age must be a whole number of seconds") };
+        let (requested, named) = parse_claims(form)?;
+        if form.get("dpop_jkt").is_some_and(|key| jwt::decode_exact::<32>(key).is_none()) {
+            return invalid_request("dpop_jkt must be a base64url-encoded SHA-256 JWK thumbprint");
         }
         Ok(Params {
-            dropped_scope: dropped(form.get("scope"), &scope),
+            dropped_scope: dropped_scopes(form.get("scope"), &scope),
             scope,
             nonce,
             challenge: challenge(form, client, mcp.is_some())?,
-            must_not_ask,
-            must_ask: prompts.iter().any(|prompt| ["login", "select_account"].contains(prompt)),
-            must_consent: prompts.contains(&"consent"),
+            prompt_none,
+            prompt_login: prompts.iter().any(|prompt| ["login", "select_account"].contains(prompt)),
+            prompt_consent: prompts.contains(&"consent"),
             max_age_s: max_age_s.or(client.default_max_age.map(u64::from)),
-            expects: form.get("id_token_hint").map(jwt::subject).or(named.map(Some)),
+            expected_sub: form.get("id_token_hint").map(jwt::subject).or(named.map(Some)),
             login_hint: form.get("login_hint"),
             // An MCP client gets no claims.
-            told: if mcp.is_some() { RequestedClaims::default() } else { told },
+            claims: if mcp.is_some() { RequestedClaims::default() } else { requested },
             resources: mcp.as_ref().map_or_else(|| resources(form, client), |mcp| Ok(vec![mcp.resource.clone()]))?,
-            details: details::read(client, form).map_err(|problem| OAuthError::of(details::REFUSED, problem))?,
-            key: form.get("dpop_jkt"),
+            details: authorization_details::read(client, form)
+                .map_err(|problem| OAuthError::with_code(authorization_details::ERROR_CODE, problem))?,
+            dpop_jkt: form.get("dpop_jkt"),
             mcp,
         })
     }
@@ -115,7 +116,7 @@ impl<'a> Params<'a> {
 
 impl Params<'_> {
     /// Whether the app may refresh its tokens after the session has ended (`offline_access`).
-    pub fn stays_connected(&self) -> bool {
+    pub fn has_offline_access(&self) -> bool {
         self.scope.split(' ').any(|name| name == OFFLINE_ACCESS)
     }
 
@@ -125,36 +126,38 @@ impl Params<'_> {
     }
 }
 
-fn wrong<T>(description: &'static str) -> Result<T, OAuthError> {
+fn invalid_request<T>(description: &'static str) -> Result<T, OAuthError> {
     Err(OAuthError::invalid_request(description))
 }
 
 /// Checks the response type and the response mode, and whether this client has to push or sign its requests.
-fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
-    let form = &sent.form;
-    if let Some(flaw) = &sent.flaw {
-        return Err(flaw.clone());
+fn check_kind(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
+    let form = &raw.form;
+    if let Some(error) = &raw.error {
+        return Err(error.clone());
     }
     if !client.grants.contains("authorization_code") {
-        return Err(OAuthError::of(
+        return Err(OAuthError::with_code(
             "unauthorized_client",
             "this client's grant_types does not include authorization_code",
         ));
     }
     match form.get("response_type") {
         Some("code") => {}
-        Some(_) => return Err(OAuthError::of("unsupported_response_type", "only response_type=code is supported")),
-        None => return wrong("response_type is missing"),
+        Some(_) => {
+            return Err(OAuthError::with_code("unsupported_response_type", "only response_type=code is supported"));
+        }
+        None => return invalid_request("response_type is missing"),
     }
     if form.get("request_uri").is_some() {
-        return Err(OAuthError::of(
+        return Err(OAuthError::with_code(
             "request_uri_not_supported",
             "request_uri must come from a pushed authorization request (RFC 9126)",
         ));
     }
     let must_push = client.require_pushed_authorization_requests == Some(true) || client.fapi2 == Some(true);
-    if must_push && sent.pushed.is_none() {
-        return wrong(match client.fapi2 {
+    if must_push && raw.pushed.is_none() {
+        return invalid_request(match client.fapi2 {
             Some(true) => "this client must use pushed authorization requests (RFC 9126) because fapi2 is enabled",
             _ => {
                 "use a pushed authorization request (RFC 9126), \
@@ -163,13 +166,13 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
         });
     }
     // For a pushed request the need for a signature was checked when the app pushed it.
-    if client.require_signed_request_object == Some(true) && !sent.is_signed && sent.pushed.is_none() {
-        return wrong(UNSIGNED);
+    if client.require_signed_request_object == Some(true) && !raw.is_signed && raw.pushed.is_none() {
+        return invalid_request(UNSIGNED);
     }
     match form.get("response_mode") {
         None | Some("query" | "form_post" | "jwt" | "query.jwt" | "form_post.jwt") => Ok(()),
         Some("fragment") if client.is_from_keycloak() => Ok(()),
-        Some(_) => wrong("response_mode must be query, form_post, jwt, query.jwt or form_post.jwt"),
+        Some(_) => invalid_request("response_mode must be query, form_post, jwt, query.jwt or form_post.jwt"),
     }
 }
 
@@ -178,14 +181,14 @@ fn challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Result<Option<[u
     if form.get("code_challenge").is_none() && form.get("code_challenge_method").is_none() && is_optional {
         return Ok(None);
     }
-    let challenge = form.get("code_challenge").and_then(jwt::exact);
+    let challenge = form.get("code_challenge").and_then(jwt::decode_exact);
     match challenge.filter(|_| form.get("code_challenge_method") == Some("S256")) {
         Some(challenge) => Ok(Some(challenge)),
-        None if client.is_provable() && client.fapi2 != Some(true) && !is_for_mcp => wrong(
+        None if client.has_private_credentials() && client.fapi2 != Some(true) && !is_for_mcp => invalid_request(
             "PKCE is required: send code_challenge with code_challenge_method=S256, \
              or set pkce_optional=true on the client",
         ),
-        None => wrong("PKCE is required: send code_challenge with code_challenge_method=S256"),
+        None => invalid_request("PKCE is required: send code_challenge with code_challenge_method=S256"),
     }
 }
 
@@ -209,21 +212,21 @@ fn resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
 }
 
 /// The claims that the app asks for by name (OpenID Connect Core, section 5.5), and the subject if it names one.
-fn claims(form: &Form) -> Result<(RequestedClaims, Option<String>), OAuthError> {
+fn parse_claims(form: &Form) -> Result<(RequestedClaims, Option<String>), OAuthError> {
     let Some(text) = form.get("claims") else { return Ok((RequestedClaims::default(), None)) };
     let Ok(Value::Object(all)) = serde_json::from_str(text) else {
-        return wrong("the claims parameter must be a JSON object");
+        return invalid_request("the claims parameter must be a JSON object");
     };
     let empty = Map::new();
     let part = |name: &str| match all.get(name) {
         None | Some(Value::Null) => Ok(&empty),
         Some(Value::Object(claims)) => Ok(claims),
-        Some(_) => wrong("userinfo and id_token in the claims parameter must be JSON objects"),
+        Some(_) => invalid_request("userinfo and id_token in the claims parameter must be JSON objects"),
     };
     let (userinfo, id_token) = (part("userinfo")?, part("id_token")?);
     let is_long = |name: &String| name.len() > MAX_CLAIM_BYTES;
     if userinfo.len() + id_token.len() > MAX_CLAIMS || userinfo.keys().chain(id_token.keys()).any(is_long) {
-        return wrong("the claims parameter is limited to 64 claims, with names of up to 128 bytes");
+        return invalid_request("the claims parameter is limited to 64 claims, with names of up to 128 bytes");
     }
     let named = [id_token, userinfo].into_iter().find_map(|part| part.get("sub")?.get("value")?.as_str());
     let names = |part: &Map<String, Value>| part.keys().cloned().collect();
@@ -231,15 +234,15 @@ fn claims(form: &Form) -> Result<(RequestedClaims, Option<String>), OAuthError> 
 }
 
 /// The scopes that an app gets. Unknown scopes are ignored (OpenID Connect Core, section 3.1.2.1).
-pub(in crate::oauth) fn granted(on: &Context<'_>, client: &Client, asked: Option<&str>) -> String {
+pub(in crate::oauth) fn granted_scopes(on: &Context<'_>, client: &Client, requested: Option<&str>) -> String {
     let may_refresh = client.grants.contains("refresh_token");
     let is_grantable = |name: &&str| {
-        may_have(client, name)
+        allows_standard_scope(client, name)
             || *name == OFFLINE_ACCESS && may_refresh
             || (client.scopes.contains(*name) && on.state.get::<Scope>(name).is_some())
     };
-    let mut names: Vec<&str> = match asked {
-        Some(asked) => asked.split(' ').filter(is_grantable).collect(),
+    let mut names: Vec<&str> = match requested {
+        Some(requested) => requested.split(' ').filter(is_grantable).collect(),
         None => client.scopes.iter().map(String::as_str).filter(is_grantable).collect(),
     };
     names.sort_unstable();
@@ -247,16 +250,16 @@ pub(in crate::oauth) fn granted(on: &Context<'_>, client: &Client, asked: Option
     names.join(" ")
 }
 
-/// The scopes of a new grant: the [`granted`] ones, and the default scopes of an app from Keycloak.
-pub(in crate::oauth) fn granted_with_defaults(on: &Context<'_>, client: &Client, asked: Option<&str>) -> String {
-    granted(on, client, scopes::with_defaults(client, asked, |_| true).as_deref().or(asked))
+/// The scopes of a new grant: the [`granted_scopes`] ones, and the default scopes of an app from Keycloak.
+pub(in crate::oauth) fn granted_with_defaults(on: &Context<'_>, client: &Client, requested: Option<&str>) -> String {
+    granted_scopes(on, client, scopes::with_defaults(client, requested, |_| true).as_deref().or(requested))
 }
 
 /// The requested scopes that are not among the granted ones, as many as a grant has room for. The record lets a refresh
 /// ignore them even after an administrator has made them available to the client.
-pub(in crate::oauth) fn dropped(asked: Option<&str>, granted: &str) -> Option<String> {
+pub(in crate::oauth) fn dropped_scopes(requested: Option<&str>, granted: &str) -> Option<String> {
     let mut list = String::new();
-    for name in asked?.split(' ').filter(|name| !name.is_empty()) {
+    for name in requested?.split(' ').filter(|name| !name.is_empty()) {
         if list.len() + name.len() <= MAX_DROPPED_SCOPE_BYTES && !granted.split(' ').any(|granted| granted == name) {
             list.extend([name, " "]);
         }

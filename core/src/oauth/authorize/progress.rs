@@ -1,22 +1,23 @@
-//! The progress of an authorization request, sealed behind its query: that it began, that the person signed in for it, that they gave their consent.
-//! So any node continues where another one stopped, and no clocks of two nodes are compared to tell whether a sign-in was for this request.
+//! Tracks an authorization request's progress in an encrypted query parameter: whether it has started, whether the
+//! user signed in for it, and whether they consented. Any node can therefore continue the request, and can match a
+//! sign-in to it without comparing the clocks of two nodes.
 
 use minicbor::{Decode, Encode};
 
-use super::{MAY_NOT_USE, hash};
-use crate::ask::{Context, Outcome, Question};
+use super::{USER_NOT_ALLOWED, hash};
 use crate::login::Session;
-use crate::oauth::sealed::{self, SealedKind};
+use crate::oauth::sealed::{self, PayloadKind};
+use crate::request::{Context, Outcome, Question};
 use crate::time::Wall;
 
-/// A sealed progress expires after this time.
-const UNDER_WAY_MS: u64 = 3600 * 1000;
+/// The lifetime of a progress value.
+const PROGRESS_TTL_MS: u64 = 3600 * 1000;
 /// The query parameter with the sealed progress. It is always the last one.
-pub(super) const MARK: &str = "&progress=";
-const REFUSED: &str = "refused";
-const BARRED: &str = "barred";
+pub(super) const PROGRESS_PARAM: &str = "&progress=";
+const USER_REFUSED: &str = "refused";
+const ACCESS_DENIED: &str = "barred";
 
-/// What happened for a request.
+/// The steps of an authorization request that are complete.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Progress {
     /// The hash of the query that this progress belongs to.
@@ -32,19 +33,19 @@ pub(super) struct Progress {
     /// Whether the session `sid` was opened for this request.
     #[n(3)]
     signed_in: bool,
-    /// Whether the person saw the page that asks for their consent.
+    /// Whether the user saw the consent page.
     #[n(4)]
-    asked: bool,
-    /// Whether the person allowed what the consent page showed.
+    consent_shown: bool,
+    /// Whether the user consented.
     #[n(5)]
-    allowed: bool,
+    consent_given: bool,
     /// When the user authenticated for this request. A continued session keeps its id, so this distinguishes its
     /// cookies. Older builds omit it.
     #[n(6)]
     authenticated: Option<Wall>,
 }
 
-/// Adds to a request the proof that a person signed in for it.
+/// Adds proof to a request's query that the user signed in for it.
 pub struct ConfirmSignIn {
     /// The query of the request.
     pub query: String,
@@ -52,67 +53,67 @@ pub struct ConfirmSignIn {
     pub session: Session,
 }
 
-/// Splits a query into that of the request, and the sealed progress behind it. Nothing is verified.
+/// Splits a query into the request and its trailing progress value, without verifying either.
 pub(super) fn split(query: &str) -> (&str, Option<&str>) {
-    query.rsplit_once(MARK).map_or((query, None), |(query, mark)| (query, Some(mark)))
+    query.rsplit_once(PROGRESS_PARAM).map_or((query, None), |(query, value)| (query, Some(value)))
 }
 
-/// The query with which a person refuses a request.
-pub(super) fn refused(query: &str) -> String {
-    format!("{query}{MARK}{REFUSED}")
+/// Builds the query with which the user denies a request.
+pub(super) fn refusal_query(query: &str) -> String {
+    format!("{query}{PROGRESS_PARAM}{USER_REFUSED}")
 }
 
-/// The query with which a browser returns to an app that the person may not use.
-pub(super) fn barred(query: &str) -> String {
-    format!("{query}{MARK}{BARRED}")
+/// Builds the query that returns the browser to an app that the user may not use.
+pub(super) fn denial_query(query: &str) -> String {
+    format!("{query}{PROGRESS_PARAM}{ACCESS_DENIED}")
 }
 
-/// Why the app gets no code, if the `progress` parameter states that the person refused, or may not use the app.
-pub(super) fn refusal(mark: &str) -> Option<&'static str> {
-    match mark {
-        REFUSED => Some("the user denied the request"),
-        BARRED => Some(MAY_NOT_USE),
+/// Returns the error description if the `progress` parameter states that the user refused, or may not use the app.
+pub(super) fn refusal(value: &str) -> Option<&'static str> {
+    match value {
+        USER_REFUSED => Some("the user denied the request"),
+        ACCESS_DENIED => Some(USER_NOT_ALLOWED),
         _ => None,
     }
 }
 
 impl Progress {
     /// The progress of a request that has only begun.
-    pub fn begun(on: &Context<'_>, query: &str) -> Progress {
-        let expires = Wall(on.now.wall.0.saturating_add(UNDER_WAY_MS));
+    pub fn new(on: &Context<'_>, query: &str) -> Progress {
+        let expires = Wall(on.now.wall.0.saturating_add(PROGRESS_TTL_MS));
         Progress {
             query: hash(query),
             expires,
             sid: [0; 16],
             signed_in: false,
-            asked: false,
-            allowed: false,
+            consent_shown: false,
+            consent_given: false,
             authenticated: None,
         }
     }
 
-    /// Opens a sealed progress. `None` if it is not genuine, belongs to another query, or has expired.
-    pub fn open(on: &Context<'_>, query: &str, mark: &str) -> Option<Progress> {
-        let progress: Progress = sealed::open(on, SealedKind::Progress, mark).ok()?;
-        let is_good = progress.query == hash(query) && !on.state.has_expired(progress.expires, on.now.wall);
-        is_good.then_some(progress)
+    /// Decrypts a progress value. Returns `None` if it is not authentic, belongs to another query, or has expired.
+    pub fn open(on: &Context<'_>, query: &str, value: &str) -> Option<Progress> {
+        let progress: Progress = sealed::open(on, PayloadKind::Progress, value).ok()?;
+        let is_valid = progress.query == hash(query) && !on.state.has_expired(progress.expires, on.now.wall);
+        is_valid.then_some(progress)
     }
 
-    /// The query with this progress sealed behind it; `None` while this node cannot sign.
-    pub fn mark(&self, on: &Context<'_>, query: &str) -> Option<String> {
+    /// Encrypts this progress and appends it to the query. Returns `None` while this node cannot sign.
+    pub fn append_to(&self, on: &Context<'_>, query: &str) -> Option<String> {
         let signer = on.state.signer.as_ref()?;
-        Some(format!("{query}{MARK}{}", sealed::seal(on, SealedKind::Progress, signer, self)?))
+        Some(format!("{query}{PROGRESS_PARAM}{}", sealed::seal(on, PayloadKind::Progress, signer, self)?))
     }
 
-    /// This progress, after the consent page was shown to the person of this session.
+    /// Records that the consent page was shown in this session.
     pub fn shown_to(self, session: &Session) -> Progress {
         let signed_in = self.is_sign_in_of(session);
-        Progress { sid: session.sid, signed_in, asked: true, allowed: false, ..self }
+        Progress { sid: session.sid, signed_in, consent_shown: true, consent_given: false, ..self }
     }
 
-    /// This progress, after the person allowed what the consent page showed.
-    pub fn allowed(self) -> Progress {
-        Progress { allowed: true, ..self }
+    /// Records that the user consented.
+    pub fn with_consent(self) -> Progress {
+        Progress { consent_given: true, ..self }
     }
 
     /// Whether this cookie of the session was issued for the request.
@@ -120,14 +121,14 @@ impl Progress {
         self.signed_in && self.sid == session.sid && self.authenticated.is_none_or(|at| at == session.authenticated)
     }
 
-    /// Whether the person of this session saw the page that asks for their consent.
+    /// Whether the consent page was shown in this session.
     pub fn was_shown_to(&self, session: &Session) -> bool {
-        self.asked && self.sid == session.sid
+        self.consent_shown && self.sid == session.sid
     }
 
-    /// Whether the person of this session allowed what the consent page showed.
+    /// Whether the user consented in this session.
     pub fn is_allowed_by(&self, session: &Session) -> bool {
-        self.allowed && self.sid == session.sid
+        self.consent_given && self.sid == session.sid
     }
 }
 
@@ -140,7 +141,7 @@ impl Question for ConfirmSignIn {
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         let query = split(&self.query).0;
         let (sid, authenticated) = (self.session.sid, Some(self.session.authenticated));
-        let progress = Progress { sid, signed_in: true, authenticated, ..Progress::begun(on, query) };
-        Outcome::answer(progress.mark(on, query))
+        let progress = Progress { sid, signed_in: true, authenticated, ..Progress::new(on, query) };
+        Outcome::answer(progress.append_to(on, query))
     }
 }

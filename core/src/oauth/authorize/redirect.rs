@@ -4,14 +4,14 @@ use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
-use super::{Authorization, broken};
-use crate::ask::{Context, Stop};
+use super::{Authorization, error_page};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
 use crate::oauth::client::NOT_OAUTH;
 use crate::oauth::keycloak::wildcard;
 use crate::oauth::mcp::McpClient;
 use crate::oauth::near_miss::{NearMiss, explained};
+use crate::request::{Context, EarlyExit};
 use crate::state::{AppProtocol, Client, DataKey, McpClientKind, mcp_client_key};
 use crate::uri;
 
@@ -20,7 +20,7 @@ const SIGNED_TTL_S: u64 = 300;
 
 /// Why a browser is not redirected, in words that operators search for.
 pub(super) const UNKNOWN_CLIENT: &str = "client_id does not match a registered client";
-pub(super) const UNKNOWN_ADDRESS: &str = "the redirect URI is not registered for this client";
+pub(super) const UNKNOWN_REDIRECT_URI: &str = "the redirect URI is not registered for this client";
 
 /// The heading of an error that is shown to the user because the client's redirect URI is not trusted.
 pub(super) const UNVERIFIED_REFUSED: &str = "the request of an unverified MCP client was refused";
@@ -34,9 +34,9 @@ pub struct App {
     pub name: String,
     /// The URL of the app's privacy policy.
     pub policy_uri: Option<String>,
-    /// Its terms.
+    /// The URL of the app's terms of service.
     pub tos_uri: Option<String>,
-    /// Its logo.
+    /// The URL of the app's logo.
     pub logo_uri: Option<String>,
     /// Whether forward auth protects the app, so that a user who is not admitted cannot return to it.
     pub is_protected: bool,
@@ -55,67 +55,72 @@ pub(super) struct Redirect<'a> {
     /// Whether errors are sent to the redirect URI. For a URI that anyone can register, that would make this endpoint
     /// an open redirector (RFC 9700, section 4.11.2).
     pub returns_errors: bool,
-    pub address: &'a str,
-    /// Whether the request had a `redirect_uri`. Without one, the only registered address is used.
-    pub is_named: bool,
+    pub uri: &'a str,
+    /// Whether the request had a `redirect_uri`. Without one, the client's only registered URI is used.
+    pub is_explicit: bool,
     state: Option<&'a str>,
     /// Whether the browser posts the authorization response as a form, instead of carrying it in the URL.
     by_form: bool,
     /// Whether the response is in the fragment of the URL, which is the default of keycloak-js.
     by_fragment: bool,
-    /// Whether the answer is signed (JWT Secured Authorization Response Mode).
+    /// Whether the response is a signed JWT (JARM).
     is_signed: bool,
 }
 
 impl<'a> Redirect<'a> {
     /// Finds the client of a request, and checks that its redirect URI is registered.
-    pub fn read(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, Stop<Box<Authorization>>> {
-        let missing = |problem| broken(None, problem, "");
+    pub fn read(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, EarlyExit<Box<Authorization>>> {
+        let missing = |problem| error_page(None, problem, "");
         let id = form.get("client_id").ok_or_else(|| missing("client_id is missing"))?;
         if let Some(kind) = on.state.unstored_client(id) {
-            return Redirect::of_unstored(on, form, id, kind);
+            return Redirect::for_unstored_client(on, form, id, kind);
         }
         let Some(client) = on.state.get::<Client>(id) else {
-            let answer = broken(None, UNKNOWN_CLIENT, id);
-            return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
+            let answer = error_page(None, UNKNOWN_CLIENT, id);
+            return Err(EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
         };
         let app = Some(client.name.as_str());
         if client.protocol() != AppProtocol::OpenId {
-            return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), broken(app, NOT_OAUTH, "")));
+            return Err(EarlyExit::Missing(
+                on.state.newer(DataKey::Client(id.to_owned())),
+                error_page(app, NOT_OAUTH, ""),
+            ));
         }
-        let (address, is_named) = match (form.get("redirect_uri"), client.redirect_uris.as_slice()) {
-            (Some(named), known) if known.iter().any(|known| is_same(client, known, named)) => (named, true),
+        let (address, is_explicit) = match (form.get("redirect_uri"), client.redirect_uris.as_slice()) {
+            (Some(requested), known) if known.iter().any(|known| redirect_matches(client, known, requested)) => {
+                (requested, true)
+            }
             (None, [only]) if !(client.allows_wildcards() && only.ends_with('*')) => (only.as_str(), false),
-            (None, _) => return Err(broken(app, "the redirect_uri parameter is missing", "").into()),
-            (Some(named), _) => {
+            (None, _) => return Err(error_page(app, "the redirect_uri parameter is missing", "").into()),
+            (Some(requested), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
                 let problem = explained!(
                     "the redirect URI is not registered for this client",
-                    near_miss(client, &client.redirect_uris, named)
+                    near_miss(client, &client.redirect_uris, requested)
                 );
-                let answer = broken(app, problem, named);
-                return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
+                let answer = error_page(app, problem, requested);
+                return Err(EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
             }
         };
-        Ok(Redirect::new(form, id, Cow::Borrowed(client), address, is_named))
+        Ok(Redirect::new(form, id, Cow::Borrowed(client), address, is_explicit))
     }
 
     /// The redirect of an MCP client without a stored profile, which must name its redirect URI.
-    fn of_unstored(
+    fn for_unstored_client(
         on: &Context<'a>,
         form: &'a Form,
         id: &'a str,
         kind: McpClientKind,
-    ) -> Result<Redirect<'a>, Stop<Box<Authorization>>> {
+    ) -> Result<Redirect<'a>, EarlyExit<Box<Authorization>>> {
         let address = form.get("redirect_uri");
-        let address = address.ok_or_else(|| broken(None, "the redirect_uri parameter is missing", ""))?;
+        let address = address.ok_or_else(|| error_page(None, "the redirect_uri parameter is missing", ""))?;
         let public = Client::default();
         let lists_address =
-            |client: &McpClient| client.redirect_uris.iter().any(|uri| is_same(&public, uri, address));
+            |client: &McpClient| client.redirect_uris.iter().any(|uri| redirect_matches(&public, uri, address));
         let client = McpClient::find(on, kind, id, lists_address);
-        let client = client.map_err(|stop| stop.map(|problem| broken(None, problem, id)))?;
+        let client = client.map_err(|stop| stop.map(|problem| error_page(None, problem, id)))?;
         if !lists_address(&client) {
-            return Err(broken(None, UNKNOWN_ADDRESS, address).into());
+            return Err(error_page(None, UNKNOWN_REDIRECT_URI, address).into());
         }
         Ok(Redirect {
             key: mcp_client_key(id).into(),
@@ -124,8 +129,15 @@ impl<'a> Redirect<'a> {
         })
     }
 
-    fn new(form: &'a Form, id: &'a str, client: Cow<'a, Client>, address: &'a str, is_named: bool) -> Redirect<'a> {
-        // Apps reject an answer without their `state` as forged, so every error has it, too, unless the request had two different ones.
+    fn new(
+        form: &'a Form,
+        id: &'a str,
+        client: Cow<'a, Client>,
+        address: &'a str,
+        is_explicit: bool,
+    ) -> Redirect<'a> {
+        // Apps reject a response without their `state`, so errors include it too, unless the request had two
+        // different values.
         let state = form.get("state").filter(|state| form.all("state").all(|other| other == *state));
         let mode = form.get("response_mode").unwrap_or_default();
         let (by_form, is_signed) = (mode.starts_with("form_post"), mode.ends_with("jwt"));
@@ -135,8 +147,8 @@ impl<'a> Redirect<'a> {
             key: id.into(),
             client,
             returns_errors: true,
-            address,
-            is_named,
+            uri: address,
+            is_explicit,
             state,
             by_form,
             by_fragment,
@@ -158,45 +170,46 @@ impl<'a> Redirect<'a> {
     /// The details of the app that the server's pages display.
     pub fn app(&self) -> App {
         let Client { name, policy_uri, tos_uri, logo_uri, .. } = &*self.client;
-        // A logo above a password field suggests that the app can be trusted. An app that registered itself has not earned that.
+        // A logo above a password field suggests that the app is trusted, so a self-registered app's logo is not
+        // shown.
         let logo_uri = logo_uri.clone().filter(|_| self.client.is_self_registered != Some(true));
         let (policy_uri, tos_uri) = (policy_uri.clone(), tos_uri.clone());
         let (id, is_unverified) = (self.key.to_string(), !self.returns_errors);
         App { id, name: name.clone(), policy_uri, tos_uri, logo_uri, is_unverified, ..App::default() }
     }
 
-    /// The host of the redirect URI, or else its scheme, for people to read.
-    pub fn place(&self) -> &'a str {
-        uri::authority_or_scheme(self.address)
+    /// The host of the redirect URI, or its scheme if it has no host, for display.
+    pub fn display_host(&self) -> &'a str {
+        uri::authority_or_scheme(self.uri)
     }
 
-    /// Whether any program on the person's machine could receive the answer (RFC 8252, section 8.6).
-    pub fn is_open_to_others(&self) -> bool {
-        let is_web = self.address.starts_with("https://");
-        !self.client.is_provable() && !is_web
+    /// Whether any program on the user's machine could receive the response (RFC 8252, section 8.6).
+    pub fn is_interceptable(&self) -> bool {
+        let is_web = self.uri.starts_with("https://");
+        !self.client.has_private_credentials() && !is_web
     }
 
     pub fn refuse(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
         if !self.returns_errors {
-            return *broken(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"));
+            return *error_page(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"));
         }
-        self.back(on, &[("error", error), ("error_description", description)])
+        self.respond(on, &[("error", error), ("error_description", description)])
     }
 
     /// Returns the browser to the app with these parameters, its `state` and the issuer (RFC 9207).
-    pub fn back(&self, on: &Context<'_>, parameters: &[(&'static str, &str)]) -> Authorization {
+    pub fn respond(&self, on: &Context<'_>, parameters: &[(&'static str, &str)]) -> Authorization {
         let issuer = on.state.issuer_for(&self.client);
         let mut all = parameters.to_vec();
         all.extend(self.state.map(|state| ("state", state)));
         all.push(("iss", &issuer));
-        let signed = match self.is_signed.then(|| self.signed(on, &all)) {
+        let signed = match self.is_signed.then(|| self.sign_response(on, &all)) {
             Some(None) => return Authorization::NotNow("this node is not ready"),
             signed => signed.flatten(),
         };
         if let Some(token) = &signed {
             all = vec![("response", token)];
         }
-        let address = wildcard::response_target(self.address);
+        let address = wildcard::response_target(self.uri);
         if self.by_form {
             let fields = all.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
             return Authorization::Post { app: self.client.name.clone(), address: address.to_owned(), fields };
@@ -211,7 +224,7 @@ impl<'a> Redirect<'a> {
 
 impl Redirect<'_> {
     /// These parameters as a signed JWT for the app; `None` if this node has no key to sign with.
-    fn signed(&self, on: &Context<'_>, parameters: &[(&'static str, &str)]) -> Option<String> {
+    fn sign_response(&self, on: &Context<'_>, parameters: &[(&'static str, &str)]) -> Option<String> {
         let mut claims: Map<String, Value> =
             parameters.iter().map(|(name, value)| ((*name).to_owned(), Value::from(*value))).collect();
         claims.insert("aud".into(), self.id.into());
@@ -220,18 +233,19 @@ impl Redirect<'_> {
     }
 }
 
-/// Whether a redirect URI is the registered one, compared character by character. On the person's own machine an app may use any port (RFC 8252,
-/// section 7.3). Many apps call that machine `localhost`, which `fapi2` does not allow, since a name can lead elsewhere.
-pub(in crate::oauth) fn is_same(client: &Client, known: &str, named: &str) -> bool {
-    known == named
-        || without_port(client, known).is_some_and(|known| Some(known) == without_port(client, named))
-        || client.allows_wildcards() && wildcard::matches(known, named)
+/// Whether a redirect URI matches a registered one. The comparison is exact, except for wildcards if the client
+/// allows them, and for the port of a loopback address (RFC 8252, section 7.3). `localhost` counts as loopback except
+/// with `fapi2`, because the name could resolve to another host.
+pub(in crate::oauth) fn redirect_matches(client: &Client, known: &str, requested: &str) -> bool {
+    known == requested
+        || without_port(client, known).is_some_and(|known| Some(known) == without_port(client, requested))
+        || client.allows_wildcards() && wildcard::matches(known, requested)
 }
 
 /// How a redirect URI differs from the most similar of the `known` ones, apart from the port of a loopback address.
-pub(in crate::oauth) fn near_miss(client: &Client, known: &[String], named: &str) -> Option<NearMiss> {
+pub(in crate::oauth) fn near_miss(client: &Client, known: &[String], requested: &str) -> Option<NearMiss> {
     let compared = |uri: &str| without_port(client, uri).map_or(uri.to_owned(), |(host, rest)| [host, rest].concat());
-    NearMiss::among(known.iter().map(|known| compared(known)), &compared(named))
+    NearMiss::among(known.iter().map(|known| compared(known)), &compared(requested))
 }
 
 /// The text before and after the port of a loopback address on which this client may use any port.

@@ -3,9 +3,9 @@
 
 use super::progress::{self, Progress};
 use super::{AccessDenied, App, Authorization, Authorize};
-use crate::ask::Context;
 use crate::login::Session;
 use crate::oauth::Form;
+use crate::request::Context;
 use crate::state::{AppProtocol, Client, DenialReason, View};
 use crate::uri;
 
@@ -35,17 +35,17 @@ impl<'a> Handover<'a> {
 
     /// The answer that leads to the sign-in page.
     pub fn sign_in(&self, id: &str, client: &Client) -> Authorization {
-        Authorization::SignIn { app: displayed(id, client), request: self.query.to_owned(), hint: None }
+        Authorization::SignIn { app: display_app(id, client), request: self.query.to_owned(), hint: None }
     }
 
     /// The answer that shows the user why they cannot use the app.
     pub fn denial(&self, id: &str, client: &Client, session: &Session, why: DenialReason) -> Authorization {
         Authorization::Barred(Box::new(AccessDenied {
-            app: displayed(id, client),
+            app: display_app(id, client),
             user: session.user.clone(),
             why,
             request: self.query.to_owned(),
-            back: progress::barred(self.query),
+            back: progress::denial_query(self.query),
         }))
     }
 
@@ -72,13 +72,13 @@ impl Authorize {
         if self.cookie.is_none() && !handover.is_cancelled() {
             return Some(handover.sign_in(id, client));
         }
-        let mark = handover.mark.map(|mark| format!("{}{mark}", progress::MARK)).unwrap_or_default();
+        let mark = handover.mark.map(|mark| format!("{}{mark}", progress::PROGRESS_PARAM)).unwrap_or_default();
         let path = format!("/saml/{}/continue?{}{mark}", uri::encode(id), self.query);
         Some(Authorization::Back(Handover::local_address(view, &path)))
     }
 }
 
-fn displayed(id: &str, client: &Client) -> App {
+fn display_app(id: &str, client: &Client) -> App {
     let Client { name, policy_uri, tos_uri, logo_uri, .. } = client.clone();
     App { id: id.to_owned(), name, policy_uri, tos_uri, logo_uri, ..App::default() }
 }

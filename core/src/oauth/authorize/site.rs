@@ -4,10 +4,10 @@
 use zeroize::Zeroizing;
 
 use super::redirect::UNKNOWN_CLIENT;
-use super::{AccessDenied, App, Authorization, broken};
-use crate::ask::{Context, Outcome, Question, Stop};
+use super::{AccessDenied, App, Authorization, error_page};
 use crate::login::{OpenSession, Session, SessionFault, SiteBinding, SiteSession};
 use crate::oauth::Form;
+use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{Activity, AppProtocol, Client, DataKey, SiteOrigin};
 
 const RESPONSE_TYPE: &str = "response_type=forward_auth";
@@ -24,11 +24,11 @@ pub(super) fn is_request(query: &str) -> bool {
 
 /// The URL at which a browser signs in for a site. `state` is the hash of the secret in the browser's cookie.
 pub(crate) fn site_sign_in_url(issuer: &str, app: &str, site: &SiteOrigin, state: &str) -> String {
-    let query = encoded([("client_id", app), ("site", site.as_str()), ("state", state)]);
+    let query = encode_query([("client_id", app), ("site", site.as_str()), ("state", state)]);
     format!("{}/authorize?{RESPONSE_TYPE}&{query}", issuer.trim_end_matches('/'))
 }
 
-fn encoded(pairs: [(&str, &str); 3]) -> String {
+fn encode_query(pairs: [(&str, &str); 3]) -> String {
     serde_urlencoded::to_string(pairs).expect("pairs of strings make a query")
 }
 
@@ -45,16 +45,16 @@ pub(super) fn authorize(
     on: &Context<'_>,
     query: &str,
     cookie: Option<Zeroizing<String>>,
-) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
-    let malformed = || broken(None, "the authorization request URL is malformed", query);
+) -> Result<Outcome<Authorization>, EarlyExit<Box<Authorization>>> {
+    let malformed = || error_page(None, "the authorization request URL is malformed", query);
     let form = Form::parse(query.as_bytes()).map_err(|_| malformed())?;
     let (id, site) = form.get("client_id").zip(form.get("site").and_then(SiteOrigin::parse)).ok_or_else(malformed)?;
     let state = form.get("state").filter(|state| state.len() == STATE_CHARS).ok_or_else(malformed)?;
-    let missing = |answer| Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer);
+    let missing = |answer| EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer);
     let client = on.state.app_using(AppProtocol::ForwardAuth, id);
-    let client = client.ok_or_else(|| missing(broken(None, UNKNOWN_CLIENT, id)))?;
+    let client = client.ok_or_else(|| missing(error_page(None, UNKNOWN_CLIENT, id)))?;
     if on.state.app_at_site(&site) != Ok(id) {
-        return Err(missing(broken(
+        return Err(missing(error_page(
             Some(&client.name),
             "the site is not an origin of this app alone",
             site.as_str(),
@@ -89,7 +89,7 @@ impl SiteRequest<'_> {
         let code = SiteSession::new(on, session, id).seal(on, SiteBinding { app: id, site, state: Some(state) });
         Outcome::answer(match code.filter(|_| on.state.may(Activity::Issue(on.now))) {
             Some(code) => {
-                let query = encoded([("client_id", id), ("state", state), ("code", code.as_str())]);
+                let query = encode_query([("client_id", id), ("state", state), ("code", code.as_str())]);
                 Authorization::Back(format!("{site}{CALLBACK_PATH}?{query}"))
             }
             None => Authorization::NotNow("this node is not ready"),

@@ -4,10 +4,10 @@
 use super::progress::{self, Progress};
 use super::redirect::App;
 use super::{Authorization, Authorize};
-use crate::ask::{Change, Context, Outcome, Question, Revocation};
 use crate::config::MAX_MCP_CLIENTS_PER_USER;
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::oauth::Form;
+use crate::request::{Change, Context, Outcome, Question, Revocation};
 use crate::state::{McpClientKind, mcp_client_key};
 use crate::uri;
 

@@ -1,24 +1,23 @@
-//! `authorization_code` (RFC 6749, section 4.1; RFC 7636): an app exchanges the code that a browser brought for tokens
-//! of the person who signed in. Any node redeems a code, whichever node made it. A code is valid once; one that is
-//! presented twice ends its grant.
+//! The `authorization_code` grant (RFC 6749, section 4.1; RFC 7636): an app exchanges a code for the user's tokens.
+//! Any node can redeem a code, whichever node issued it. A code is single-use, and reusing it revokes its grant.
 
 use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use super::super::OAuthError;
-use super::super::listed::listed;
+use super::super::connected_apps::list_app;
 use super::super::near_miss::{NearMiss, explained};
-use super::super::sealed::{SealedKind, UnsealFault};
-use super::super::token::Issued;
+use super::super::sealed::{DecryptError, PayloadKind};
+use super::super::token::GrantedTokens;
 use super::sign_in::SignIn;
-use super::{Grant, GrantRequest, access, refresh_token};
-use crate::ask::{ArbiterReply, ArbiterRequest, Change, Decided, Stop, Work};
+use super::{Grant, GrantRequest, access_token, refresh_token};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, ClaimStatus, CodeClaim, EntryValue, GrantId, Subject};
+use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
+use crate::state::{Capability, ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId};
 use crate::time::Wall;
 
-/// The line of this grant in the table of all grants.
+/// This grant's entry in the grant table.
 pub(super) const GRANT: Grant = Grant {
     name: "authorization_code",
     about: "An app obtains tokens for a user who signs in with a browser.",
@@ -28,7 +27,7 @@ pub(super) const GRANT: Grant = Grant {
     issue,
 };
 
-/// The content of an authorization code, which is a sealed value.
+/// The encrypted content of an authorization code.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(in crate::oauth) struct Code {
     #[n(0)]
@@ -51,7 +50,7 @@ pub(in crate::oauth) struct Code {
     pub sign_in: SignIn,
     /// The thumbprint of the DPoP key to which the code is bound (RFC 9449, section 10).
     #[n(7)]
-    pub key: Option<String>,
+    pub dpop_jkt: Option<String>,
     /// The ID of the issuing node, if that node alone decides which redemption succeeds.
     #[n(8)]
     #[cbor(with = "minicbor::bytes")]
@@ -60,74 +59,76 @@ pub(in crate::oauth) struct Code {
 
 impl Code {
     /// The kind under which this code is sealed.
-    pub fn kind(&self) -> SealedKind {
+    pub fn kind(&self) -> PayloadKind {
         match (&self.sign_in.mcp, self.arbiter) {
-            (Some(_), _) => SealedKind::McpCode,
-            (None, Some(_)) => SealedKind::IssuerCode,
-            (None, None) => SealedKind::Code,
+            (Some(_), _) => PayloadKind::McpCode,
+            (None, Some(_)) => PayloadKind::IssuerCode,
+            (None, None) => PayloadKind::Code,
         }
     }
 
-    fn open(request: &GrantRequest<'_>, presented: &str) -> Result<Code, UnsealFault> {
-        let GrantRequest { on, opened, .. } = request;
-        let mut code = opened.open(on, SealedKind::Code, presented);
+    fn open(request: &GrantRequest<'_>, presented: &str) -> Result<Code, DecryptError> {
+        let GrantRequest { on, decrypted, .. } = request;
+        let mut code = decrypted.open(on, PayloadKind::Code, presented);
         for (capability, kind) in
-            [(Capability::ISSUER_ARBITER, SealedKind::IssuerCode), (Capability::MCP, SealedKind::McpCode)]
+            [(Capability::ISSUER_ARBITER, PayloadKind::IssuerCode), (Capability::MCP, PayloadKind::McpCode)]
         {
-            if matches!(code, Err(UnsealFault::Void)) && on.state.supports(capability) {
-                code = opened.open(on, kind, presented);
+            if matches!(code, Err(DecryptError::Invalid)) && on.state.supports(capability) {
+                code = decrypted.open(on, kind, presented);
             }
         }
         code
     }
 }
 
-fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("code").ok_or_else(|| OAuthError::invalid_request("code is missing"))?;
-    let code = Code::open(request, presented).map_err(|flaw| match flaw {
-        UnsealFault::Void => void("the authorization code is invalid or has expired"),
-        UnsealFault::Missing(thing) => Stop::Missing(
-            on.state.newer(thing),
+    let code = Code::open(request, presented).map_err(|fault| match fault {
+        DecryptError::Invalid => reject("the authorization code is invalid or has expired"),
+        DecryptError::Missing(key) => EarlyExit::Missing(
+            on.state.newer(key),
             invalid("no reachable node has the key to verify the authorization code"),
         ),
     })?;
-    // A client that cannot prove that the code is its own does not use it up, and does not end its grant.
+    // These checks precede reuse detection, so that a client that cannot prove ownership neither consumes the code
+    // nor revokes its grant.
     if code.client != caller.id {
-        return Err(void("the authorization code was issued to another client"));
+        return Err(reject("the authorization code was issued to another client"));
     }
     if code.redirect_uri.as_deref() != form.get("redirect_uri") {
         let near_miss = form.get("redirect_uri").and_then(|named| NearMiss::among(&code.redirect_uri, named));
-        return Err(void(explained!("redirect_uri does not match the authorization request", near_miss)));
+        return Err(reject(explained!("redirect_uri does not match the authorization request", near_miss)));
     }
-    if !proves(form.get("code_verifier"), code.challenge.as_ref()) {
-        return Err(void("code_verifier does not match the authorization request's code_challenge"));
+    if !verify_pkce(form.get("code_verifier"), code.challenge.as_ref()) {
+        return Err(reject("code_verifier does not match the authorization request's code_challenge"));
     }
-    if code.key.is_some() && code.key.as_deref() != request.key() {
-        return Err(void("the DPoP proof must use the same key as the authorization request"));
+    if code.dpop_jkt.is_some() && code.dpop_jkt.as_deref() != request.dpop_jkt() {
+        return Err(reject("the DPoP proof must use the same key as the authorization request"));
     }
     let grant = GrantId(code.grant);
     let (tag, settled) = (request.tag, on.known.settled());
+    // After waiting for a quorum, this request is decided again and finds its own redemption, which is not a reuse.
     let is_own = |value: &EntryValue| settled.is_some() && value.bytes() == tag;
     if on.state.entries.get(&grant.entry()).is_some_and(|value| !is_own(value)) {
         return Err(revoke_reused(request, &code));
     }
     if on.state.has_expired(code.expires, on.now.wall) {
-        return Err(void("the authorization code has expired"));
+        return Err(reject("the authorization code has expired"));
     }
     if !mutants::on(Mutant::CodeUnjudged) {
-        code.sign_in.judge(request)?;
+        code.sign_in.authorize(request)?;
     }
-    let mut remember = vec![redemption(request, &code, EntryValue::new(&tag))];
+    let mut changes = vec![redemption(request, &code, EntryValue::new(&tag))];
     if caller.client.grants.contains("refresh_token") {
-        remember.push(listed(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
+        changes.push(list_app(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
     }
     match code.arbiter {
         Some(arbiter) => claim_at_issuer(request, &code, arbiter)?,
         // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So an arbiter has to
         // accept the redemption before there are tokens.
         None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match settled {
-            None if !mutants::on(Mutant::StrictCodeHasty) => return Err(Stop::Work(Work::Settle(remember))),
+            None if !mutants::on(Mutant::StrictCodeHasty) => return Err(EarlyExit::Work(Work::Settle(changes))),
             Some(false) => {
                 let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
                 return Err(OAuthError::temporarily_unavailable(error).into());
@@ -137,15 +138,15 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
         None => {}
     }
     let mut issued = code.sign_in.tokens(request, grant, &code.sign_in.scope, code.nonce.as_deref())?;
-    issued.refresh_token = refresh_token::first(request, grant, &code.sign_in, tag);
-    Ok((issued, if settled.is_some() { Vec::new() } else { remember }))
+    issued.refresh_token = refresh_token::initial(request, grant, &code.sign_in, tag);
+    Ok((issued, if settled.is_some() { Vec::new() } else { changes }))
 }
 
 /// Succeeds once the issuing node has granted the code to this request.
-fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -> Result<(), Stop<OAuthError>> {
+fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -> Result<(), EarlyExit<OAuthError>> {
     let Some(reply) = request.on.known.arbitrated() else {
         let claim = CodeClaim { grant: GrantId(code.grant), redemption: request.tag };
-        return Err(Stop::Work(Work::Arbitrate(ArbiterRequest::Claim { arbiter, claim })));
+        return Err(EarlyExit::Work(Work::Arbitrate(ArbiterRequest::Claim { arbiter, claim })));
     };
     match reply {
         ArbiterReply::Claimed(ClaimStatus::Granted) => Ok(()),
@@ -155,7 +156,7 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
         ArbiterReply::Claimed(ClaimStatus::Spent) => Err(revoke_reused(request, code)),
         // Nothing shows that the code was used before, so its grant is not revoked.
         ArbiterReply::Claimed(ClaimStatus::Unknown) => {
-            Err(void("the node that issued the code has restarted or discarded it: sign in again"))
+            Err(reject("the node that issued the code has restarted or discarded it: sign in again"))
         }
         ArbiterReply::Unreachable if mutants::on(Mutant::UnreachableIssuerGrants) => Ok(()),
         ArbiterReply::Unreachable | ArbiterReply::Majority | ArbiterReply::Issuer(_) => {
@@ -166,14 +167,17 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
 }
 
 /// Rejects a code that was redeemed before, and revokes its grant.
-fn revoke_reused(request: &GrantRequest<'_>, code: &Code) -> Stop<OAuthError> {
-    let over = redemption(request, code, GrantId::over());
-    Stop::Punished(invalid("the authorization code has already been used; its tokens have been revoked"), vec![over])
+fn revoke_reused(request: &GrantRequest<'_>, code: &Code) -> EarlyExit<OAuthError> {
+    let revocation = redemption(request, code, GrantId::revoked_value());
+    EarlyExit::Punished(
+        invalid("the authorization code has already been used; its tokens have been revoked"),
+        vec![revocation],
+    )
 }
 
-/// Whether this verifier belongs to a challenge (RFC 7636, section 4.6). The only method is S256. A code without a challenge takes no verifier: else
-/// an attacker could have removed the challenge from the request (RFC 9700, section 4.8).
-fn proves(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
+/// Verifies a PKCE verifier against its challenge (RFC 7636, section 4.6). Only S256 is supported. A verifier for a
+/// code without a challenge is rejected, to prevent a PKCE downgrade attack (RFC 9700, section 4.8).
+fn verify_pkce(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
     let Some(challenge) = challenge.filter(|_| verifier.is_some() || !mutants::on(Mutant::VerifierOptional)) else {
         return verifier.is_none();
     };
@@ -184,27 +188,27 @@ fn proves(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
     verifier.filter(is_verifier).is_some_and(|text| bool::from(Sha256::digest(text).as_slice().ct_eq(challenge)))
 }
 
-/// Records how a code was redeemed, for as long as the code or its tokens live. `value` is the random id of the redemption, or says that the grant
-/// is over.
+/// Records a code's redemption for the lifetime of the code and its tokens. `value` is the redemption's random ID, or
+/// the marker of a revoked grant.
 fn redemption(request: &GrantRequest<'_>, code: &Code, value: EntryValue) -> Change {
     let on = request.on;
     let client = request.caller.client;
     let expiry = match client.grants.contains("refresh_token") {
-        true => refresh_token::last_token_ends(&code.sign_in),
-        false => Wall(on.now.wall.0.saturating_add(access::ttl_s(on.state, client) * 1000)).max(code.expires),
+        true => refresh_token::last_token_expiry(&code.sign_in),
+        false => Wall(on.now.wall.0.saturating_add(access_token::ttl_s(on.state, client) * 1000)).max(code.expires),
     };
     Change::Enter {
         entry: GrantId(code.grant).entry(),
         value,
         expiry,
-        owner: Some(Subject::User(&code.sign_in.user).entry()),
+        owner: Some(CutoffSubject::User(&code.sign_in.user).entry()),
     }
 }
 
-fn invalid(why: &str) -> OAuthError {
-    OAuthError::invalid_grant(why)
+fn invalid(reason: &str) -> OAuthError {
+    OAuthError::invalid_grant(reason)
 }
 
-fn void(why: &str) -> Stop<OAuthError> {
-    invalid(why).into()
+fn reject(reason: &str) -> EarlyExit<OAuthError> {
+    invalid(reason).into()
 }

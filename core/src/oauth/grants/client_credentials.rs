@@ -4,13 +4,13 @@
 use super::super::OAuthError;
 use super::super::claims::STANDARD_SCOPES;
 use super::super::keycloak::scopes;
-use super::super::token::Issued;
-use super::access::{self, Owner};
+use super::super::token::GrantedTokens;
+use super::access_token::{self, TokenSubject};
 use super::{Grant, GrantRequest};
-use crate::ask::Decided;
+use crate::request::DecisionResult;
 use crate::state::{Client, Scope, View};
 
-/// The line of the table.
+/// This grant's entry in the grant table.
 pub(super) const GRANT: Grant = Grant {
     name: "client_credentials",
     about: "A service obtains a token for itself, using its own credentials.",
@@ -20,22 +20,27 @@ pub(super) const GRANT: Grant = Grant {
     issue,
 };
 
-/// Scopes in one request.
+/// The maximum number of scopes in one request.
 const MAX_REQUESTED_SCOPES: usize = 64;
 
-fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
-    let scope = granted(request.on.state, request.caller.client, request.form.get("scope"))?;
-    Ok((access::issue(request, &Owner::Client, scope)?, Vec::new()))
+fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+    let scope = granted_scopes(request.on.state, request.caller.client, request.form.get("scope"))?;
+    Ok((access_token::issue(request, &TokenSubject::Client, scope)?, Vec::new()))
 }
 
-/// The granted scopes: all that were asked for or an error, and without a `scope` parameter all that the client may have. A client
-/// may have a scope if its profile lists it *and* the state defines it, so that removing a definition ends it for everybody.
-pub(super) fn granted(view: &View, client: &Client, asked: Option<&str>) -> Result<Option<String>, OAuthError> {
+/// Returns the requested scopes, or all permitted ones without a `scope` parameter. Requesting a scope that is not
+/// permitted is an error. A scope is permitted if the client's profile lists it *and* it is defined, so removing a
+/// definition withdraws it from all clients.
+pub(super) fn granted_scopes(
+    view: &View,
+    client: &Client,
+    requested: Option<&str>,
+) -> Result<Option<String>, OAuthError> {
     let is_grantable = |scope: &str| {
         client.scopes.contains(scope) && view.get::<Scope>(scope).is_some()
             || client.is_from_keycloak() && STANDARD_SCOPES.contains(&scope)
     };
-    let with_defaults = scopes::with_defaults(client, asked, is_grantable);
+    let with_defaults = scopes::with_defaults(client, requested, is_grantable);
     let mut scope = String::new();
     let mut grant = |name: &str| {
         if !scope.is_empty() {
@@ -43,10 +48,10 @@ pub(super) fn granted(view: &View, client: &Client, asked: Option<&str>) -> Resu
         }
         scope.push_str(name);
     };
-    match with_defaults.as_deref().or(asked) {
+    match with_defaults.as_deref().or(requested) {
         None => client.scopes.iter().filter(|name| is_grantable(name)).for_each(|name| grant(name)),
-        Some(asked) => {
-            let names = asked.split(' ').filter(|name| !name.is_empty());
+        Some(requested) => {
+            let names = requested.split(' ').filter(|name| !name.is_empty());
             let mut seen = Vec::new();
             for name in names {
                 if seen.len() == MAX_REQUESTED_SCOPES {

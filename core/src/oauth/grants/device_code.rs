@@ -1,20 +1,21 @@
-//! `urn:ietf:params:oauth:grant-type:device_code` (RFC 8628, section 3.4): a device polls until a person has decided whether it gets tokens. Any
-//! node answers, and writes nothing before that decision. If an answer is lost, the device gets it again for as long as its code lives.
+//! The `urn:ietf:params:oauth:grant-type:device_code` grant (RFC 8628, section 3.4): a device polls until the user
+//! has approved or denied its request. Any node can respond, and writes nothing before that decision. If a response
+//! is lost, the device can poll again until its code expires.
 
 use minicbor::{Decode, Encode};
 
 use super::super::OAuthError;
-use super::super::listed::listed;
-use super::super::sealed::{SealedKind, UnsealFault};
-use super::super::token::Issued;
+use super::super::connected_apps::list_app;
+use super::super::sealed::{DecryptError, PayloadKind};
+use super::super::token::GrantedTokens;
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest, refresh_token};
-use crate::ask::{Change, Decided, Stop};
 use crate::codec;
-use crate::state::{DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, REDEMPTION_BYTES, Subject};
+use crate::request::{Change, DecisionResult, EarlyExit};
+use crate::state::{CutoffSubject, DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, REDEMPTION_BYTES};
 use crate::time::Wall;
 
-/// The line of this grant in the table of all grants.
+/// This grant's entry in the grant table.
 pub(in crate::oauth) const GRANT: Grant = Grant {
     name: "urn:ietf:params:oauth:grant-type:device_code",
     about: "A device without a browser obtains tokens for a user who enters its code on another device.",
@@ -24,7 +25,7 @@ pub(in crate::oauth) const GRANT: Grant = Grant {
     issue,
 };
 
-/// The content of a device code, which is a sealed value.
+/// The encrypted content of a device code.
 #[derive(Debug, Encode, Decode)]
 pub(in crate::oauth) struct DeviceCode {
     #[n(0)]
@@ -54,24 +55,24 @@ pub(in crate::oauth) struct DeviceParams {
     pub client: String,
     #[n(2)]
     pub scope: String,
-    /// The audiences that the device named; none if it takes those of its client.
+    /// The requested audiences. If empty, the client's own apply.
     #[n(3)]
     pub resources: Vec<String>,
     #[n(4)]
-    pub at: Wall,
+    pub requested_at: Wall,
     /// The network address from which the device sent its request.
     #[n(5)]
     pub address: String,
 }
 
-/// The approval of the person: a grant, and their sign-in.
+/// The user's approval of a device request.
 #[derive(Debug, Encode, Decode)]
 #[cbor(map)]
-pub(in crate::oauth) struct Allowed {
+pub(in crate::oauth) struct DeviceApproval {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     pub grant: [u8; 16],
-    /// The person's sign-in. The scopes and resources are in the request of the device instead.
+    /// The user's sign-in. Its scopes and resources are stored in the device's request instead.
     #[n(1)]
     pub sign_in: SignIn,
     /// The random id that every refresh token of this grant has to name, like the redemption of an authorization code.
@@ -80,60 +81,66 @@ pub(in crate::oauth) struct Allowed {
     pub redemption: [u8; REDEMPTION_BYTES],
 }
 
-fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("device_code").ok_or_else(|| OAuthError::invalid_request("device_code is missing"))?;
-    let code: DeviceCode = request.opened.open(on, SealedKind::Device, presented).map_err(|flaw| match flaw {
-        UnsealFault::Void => invalid("the device code is invalid or has expired").into(),
-        UnsealFault::Missing(thing) => {
-            Stop::Missing(on.state.newer(thing), invalid("no reachable node has the key to verify the device code"))
-        }
-    })?;
+    let code: DeviceCode =
+        request.decrypted.open(on, PayloadKind::Device, presented).map_err(|fault| match fault {
+            DecryptError::Invalid => invalid("the device code is invalid or has expired").into(),
+            DecryptError::Missing(key) => EarlyExit::Missing(
+                on.state.newer(key),
+                invalid("no reachable node has the key to verify the device code"),
+            ),
+        })?;
     if code.client != caller.id {
         return Err(invalid("the device code was issued to another client").into());
     }
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(OAuthError::expired_token("the device code has expired: request a new one").into());
     }
-    let (asked, Allowed { grant, sign_in, redemption }) = answer(request, &code)?;
+    let (params, DeviceApproval { grant, sign_in, redemption }) = find_approval(request, &code)?;
     let grant = GrantId(grant);
     if let Err(rejection) = on.state.check(&grant, on.now.wall) {
         return Err(invalid("this device's tokens have been revoked").unless_unavailable(rejection).into());
     }
     let sign_in =
-        SignIn { scope: asked.scope, resources: asked.resources, dropped_scope: code.dropped_scope, ..sign_in };
-    sign_in.judge(request)?;
+        SignIn { scope: params.scope, resources: params.resources, dropped_scope: code.dropped_scope, ..sign_in };
+    sign_in.authorize(request)?;
     let mut issued = sign_in.tokens(request, grant, &sign_in.scope, None)?;
-    issued.refresh_token = refresh_token::first(request, grant, &sign_in, redemption);
+    issued.refresh_token = refresh_token::initial(request, grant, &sign_in, redemption);
     // Each poll after the approval writes the same value, so none looks like a second redemption.
-    let remember = || Change::Enter {
+    let record = || Change::Enter {
         entry: grant.entry(),
         value: EntryValue::new(&redemption),
-        expiry: refresh_token::last_token_ends(&sign_in),
-        owner: Some(Subject::User(&sign_in.user).entry()),
+        expiry: refresh_token::last_token_expiry(&sign_in),
+        owner: Some(CutoffSubject::User(&sign_in.user).entry()),
     };
     let changes = match issued.refresh_token {
-        Some(_) => vec![remember(), listed(request.on, &request.caller.id, &sign_in, true)],
+        Some(_) => vec![record(), list_app(request.on, &request.caller.id, &sign_in, true)],
         None => Vec::new(),
     };
     Ok((issued, changes))
 }
 
-/// The request and the person's approval. While this node has no decision of the person, the device is told to wait:
-/// the decision may be on its way here.
-fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(DeviceParams, Allowed), OAuthError> {
+/// Returns the device's request and the user's approval. Without a decision on this node, the error is
+/// `authorization_pending`, because the decision may still be replicating.
+fn find_approval(
+    request: &GrantRequest<'_>,
+    code: &DeviceCode,
+) -> Result<(DeviceParams, DeviceApproval), OAuthError> {
     let denied = || OAuthError::access_denied("the user did not approve the device's request");
     let entry = EntryId::new(EntryKind::USER_CODE, code.user_code);
-    let (asked, allowed) = match request.on.state.device_request(&entry) {
+    let (params, approval) = match request.on.state.device_request(&entry) {
         None | Some(DeviceRequest::Pending(_)) => return Err(OAuthError::authorization_pending()),
         Some(DeviceRequest::Denied) => return Err(denied()),
-        Some(DeviceRequest::Allowed(asked, allowed)) => (codec::value_of(asked), codec::value_of(allowed)),
+        Some(DeviceRequest::Allowed(params, approval)) => (codec::from_cbor(params), codec::from_cbor(approval)),
     };
-    let (asked, allowed): (DeviceParams, Allowed) = (asked.map_err(|_| denied())?, allowed.map_err(|_| denied())?);
+    let (params, approval): (DeviceParams, DeviceApproval) =
+        (params.map_err(|_| denied())?, approval.map_err(|_| denied())?);
     // Another node may have given the same user code to another device.
-    if asked.device == code.device && asked.client == code.client { Ok((asked, allowed)) } else { Err(denied()) }
+    if params.device == code.device && params.client == code.client { Ok((params, approval)) } else { Err(denied()) }
 }
 
-fn invalid(why: &str) -> OAuthError {
-    OAuthError::invalid_grant(why)
+fn invalid(reason: &str) -> OAuthError {
+    OAuthError::invalid_grant(reason)
 }

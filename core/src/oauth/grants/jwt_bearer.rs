@@ -1,18 +1,18 @@
-//! `urn:ietf:params:oauth:grant-type:jwt-bearer` (RFC 7523, section 2.1): a program presents a token of another system, which an administrator
-//! trusts to identify it. So a build or a container gets tokens here without a stored secret.
+//! The `urn:ietf:params:oauth:grant-type:jwt-bearer` grant (RFC 7523, section 2.1): a workload presents a JWT from a
+//! trusted issuer. This lets a CI job or a container obtain tokens without a stored secret.
 
 use super::super::OAuthError;
 use super::super::client_keys::is_unavailable;
+use super::super::external_token;
 use super::super::jose::Jws;
 use super::super::near_miss::{NearMiss, explained};
-use super::super::outside;
-use super::super::token::Issued;
-use super::access::{self, Owner};
+use super::super::token::GrantedTokens;
+use super::access_token::{self, TokenSubject};
 use super::{Grant, GrantRequest, client_credentials};
-use crate::ask::{Decided, Stop};
+use crate::request::{DecisionResult, EarlyExit};
 use crate::state::{DataKey, TrustedIssuer, View};
 
-/// The line of this grant in the table of all grants.
+/// This grant's entry in the grant table.
 pub(super) const GRANT: Grant = Grant {
     name: "urn:ietf:params:oauth:grant-type:jwt-bearer",
     about: "A workload obtains a token with a JWT from a trusted issuer instead of a client secret.",
@@ -22,12 +22,13 @@ pub(super) const GRANT: Grant = Grant {
     issue,
 };
 
-fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
-    let shown = form.get("assertion").ok_or_else(|| OAuthError::invalid_request("assertion is missing"))?;
+    let assertion = form.get("assertion").ok_or_else(|| OAuthError::invalid_request("assertion is missing"))?;
     // The trusted issuer may have been added or changed on another node a moment ago.
-    let refused = |why| Stop::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), invalid(why));
-    let Some(outside) = outside::judge(on, shown)? else {
+    let refused =
+        |reason| EarlyExit::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), invalid(reason));
+    let Some(external) = external_token::verify(on, assertion)? else {
         if on.state.all::<TrustedIssuer>("").any(|(_, issuer)| is_unavailable(on, issuer.into())) {
             return Err(refused(
                 "cannot fetch the trusted issuer's keys from its jwks_uri: try again later, or check the URL and the \
@@ -35,25 +36,25 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
             ));
         }
         return Err(refused(
-            Jws::read(shown)
+            Jws::read(assertion)
                 .and_then(|jws| mismatch(on.state, &jws))
                 .unwrap_or("the assertion is not signed by a trusted issuer, has the wrong audience, or has expired"),
         ));
     };
-    let subject = outside.claims.get("sub").and_then(|sub| sub.as_str()).unwrap_or_default();
-    if !outside.issuer.vouches(subject, &caller.id) {
+    let subject = external.claims.get("sub").and_then(|sub| sub.as_str()).unwrap_or_default();
+    if !external.issuer.allows_subject(subject, &caller.id) {
         return Err(refused("the trusted issuer's rules do not allow the assertion's subject to use this client"));
     }
-    let scope = client_credentials::granted(on.state, caller.client, form.get("scope"))?;
-    Ok((access::issue(request, &Owner::Client, scope)?, Vec::new()))
+    let scope = client_credentials::granted_scopes(on.state, caller.client, form.get("scope"))?;
+    Ok((access_token::issue(request, &TokenSubject::Client, scope)?, Vec::new()))
 }
 
 /// Describes an `iss` or `aud` claim that almost has the value that a trusted issuer requires.
 fn mismatch(view: &View, jws: &Jws<'_>) -> Option<&'static str> {
-    let named = jws.text("iss")?;
+    let iss = jws.text("iss")?;
     let issuers = || view.all::<TrustedIssuer>("").map(|(_, issuer)| issuer);
-    let Some(issuer) = issuers().find(|issuer| issuer.issuer == named) else {
-        let near_miss = NearMiss::among(issuers().map(|issuer| &issuer.issuer), named)?;
+    let Some(issuer) = issuers().find(|issuer| issuer.issuer == iss) else {
+        let near_miss = NearMiss::among(issuers().map(|issuer| &issuer.issuer), iss)?;
         return Some(explained!("the assertion's iss claim does not match a trusted issuer", Some(near_miss)));
     };
     let audience = issuer.audience.as_ref().unwrap_or(&view.config.issuer);
@@ -61,6 +62,6 @@ fn mismatch(view: &View, jws: &Jws<'_>) -> Option<&'static str> {
     Some(explained!("the assertion's aud claim does not match the trusted issuer's audience", Some(near_miss)))
 }
 
-fn invalid(why: &str) -> OAuthError {
-    OAuthError::invalid_grant(why)
+fn invalid(reason: &str) -> OAuthError {
+    OAuthError::invalid_grant(reason)
 }

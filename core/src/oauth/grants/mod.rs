@@ -1,7 +1,7 @@
-//! Grants: the ways in which a client gets a token (RFC 6749, section 1.3). A grant is a file, and a line in [`ALL`]. The token endpoint,
-//! the metadata, the validation of clients and the documentation read that table.
+//! The grant types (RFC 6749, section 1.3). Each has its own module and an entry in [`ALL`], the table that drives
+//! the token endpoint, the discovery document, client validation and the documentation.
 
-mod access;
+mod access_token;
 mod authorization_code;
 mod client_credentials;
 pub(super) mod device_code;
@@ -10,17 +10,17 @@ pub(super) mod refresh_token;
 mod sign_in;
 mod token_exchange;
 
-pub(super) use access::{allowed, find_target, targets};
+pub(super) use access_token::{allowed_audiences, find_target, targets};
 pub(super) use authorization_code::Code;
-pub(super) use sign_in::{CLASSES, RequestedClaims, SignIn};
+pub(super) use sign_in::{ACR_VALUES, RequestedClaims, SignIn};
 
 use std::sync::OnceLock;
 
 use super::client::Caller;
-use super::sealed::UnsealCache;
-use super::token::Issued;
-use super::{Confirmation, Form, OAuthError, Presentation};
-use crate::ask::{Context, Decided};
+use super::sealed::DecryptCache;
+use super::token::GrantedTokens;
+use super::{ClientRequest, Confirmation, Form, OAuthError};
+use crate::request::{Context, DecisionResult};
 use crate::state::{REDEMPTION_BYTES, Signer};
 
 /// All grants that this build has.
@@ -33,21 +33,21 @@ pub const ALL: &[Grant] = &[
     jwt_bearer::GRANT,
 ];
 
-/// One way of getting a token.
+/// A grant type and its handler.
 #[derive(Clone, Copy)]
 pub struct Grant {
     /// The value of `grant_type`.
     pub name: &'static str,
-    /// Who uses it for what.
+    /// A one-sentence description of its use.
     pub about: &'static str,
     /// Whether public clients, which cannot authenticate, may use this grant.
     pub for_public: bool,
-    /// Whether this grant is for apps that people sign in at.
+    /// Whether this grant issues tokens on behalf of users.
     pub for_people: bool,
     /// Whether a new client may use this grant if its profile names no grants. All other grants have to be named.
     pub by_default: bool,
     /// Decides a request of a client that was authenticated, and whose profile names this grant.
-    pub(super) issue: fn(&GrantRequest<'_>) -> Decided<Issued, OAuthError>,
+    pub(super) issue: fn(&GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError>,
 }
 
 /// A request at the token endpoint.
@@ -56,22 +56,22 @@ pub(super) struct GrantRequest<'a> {
     pub caller: &'a Caller<'a>,
     pub form: &'a Form,
     /// Caches the decrypted code or token from the request's form.
-    pub opened: &'a UnsealCache,
+    pub decrypted: &'a DecryptCache,
     pub signer: &'a Signer,
-    /// The key or the certificate that the client proved to have.
-    pub bound: Option<&'a Confirmation>,
+    /// The DPoP key or client certificate whose possession the client proved.
+    pub binding: Option<&'a Confirmation>,
     /// A random id of this request. It stays the same when the request is decided several times.
     pub tag: [u8; REDEMPTION_BYTES],
-    /// Receives the login name of the person whose sign-in was validated, for the audit trail.
-    pub person: &'a OnceLock<String>,
+    /// Receives the login name of the user whose sign-in was validated, for the audit log.
+    pub user: &'a OnceLock<String>,
     /// The request as the client sent it. The password login has none.
-    pub presentation: Option<&'a Presentation>,
+    pub client_request: Option<&'a ClientRequest>,
 }
 
 impl GrantRequest<'_> {
     /// The thumbprint of the DPoP key that the client proved to have.
-    fn key(&self) -> Option<&str> {
-        self.bound?.jkt.as_deref()
+    fn dpop_jkt(&self) -> Option<&str> {
+        self.binding?.jkt.as_deref()
     }
 }
 

@@ -1,5 +1,5 @@
-//! `refresh_token` (RFC 6749, section 6): an app gets fresh tokens while the person is signed in, or longer with the scope `offline_access`. Its
-//! refresh token is a sealed value, which every node accepts.
+//! The `refresh_token` grant (RFC 6749, section 6): an app renews its tokens while the user is signed in, or for
+//! longer with `offline_access`. A refresh token is a self-contained encrypted value that every node accepts.
 //!
 //! A client that authenticates, or that bound the token to a key, keeps its refresh token: a thief lacks the proof. Any other client gets a new one
 //! with each use (rotation), and a second use of an old one ends the grant (RFC 9700, section 4.14.2). An MCP server can
@@ -9,26 +9,26 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 
-use super::super::authorize::granted;
+use super::super::authorize::granted_scopes;
 use super::super::client::Caller;
 use super::super::keycloak::scopes;
 use super::super::keycloak::tokens::without_envelope;
 use super::super::mcp::McpGrant;
-use super::super::sealed::{SealedKind, UnsealCache, UnsealFault, Unsealed};
-use super::super::token::Issued;
+use super::super::sealed::{DecryptCache, DecryptError, PayloadKind, PendingPayload};
+use super::super::token::GrantedTokens;
 use super::super::{Confirmation, OAuthError};
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
-use crate::ask::{Change, Context, Decided, Stop};
 use crate::login::sign_out::sign_out;
 use crate::mutants::{self, Mutant};
+use crate::request::{Change, Context, DecisionResult, EarlyExit};
 use crate::state::{
-    Capability, CredentialKind, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rejection, Requirements,
-    Revocable, Rotation, Subject, TAG_BYTES, Validity,
+    Capability, CredentialKind, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rejection,
+    Requirements, Revocable, Rotation, TAG_BYTES, Validity,
 };
 use crate::time::Wall;
 
-/// The line of this grant in the table of all grants.
+/// This grant's entry in the grant table.
 pub(super) const GRANT: Grant = Grant {
     name: "refresh_token",
     about: "An app renews its tokens while the user is signed in, or for longer with offline access.",
@@ -39,13 +39,13 @@ pub(super) const GRANT: Grant = Grant {
 };
 
 /// A refresh token expires if it is not used for this long.
-const IDLE: Duration = Duration::from_secs(15 * 24 * 3600);
+const IDLE_TTL: Duration = Duration::from_secs(15 * 24 * 3600);
 /// Within this time a client can repeat a request whose answer was lost.
-const RETRY: Duration = Duration::from_secs(300);
+const RETRY_WINDOW: Duration = Duration::from_secs(300);
 
-/// The content of a refresh token, which is a sealed value.
+/// The encrypted content of a refresh token.
 #[derive(Clone, Debug, Encode, Decode)]
-struct Refresh {
+struct RefreshPayload {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     grant: [u8; 16],
@@ -67,22 +67,22 @@ struct Refresh {
     issued: Wall,
     /// The thumbprint of the DPoP key to which the token of a public client is bound.
     #[n(7)]
-    key: Option<String>,
+    dpop_jkt: Option<String>,
     /// The thumbprint of the client certificate to which the refresh token is bound instead of a DPoP key.
     #[n(8)]
     certificate: Option<String>,
 }
 
-impl Revocable for Refresh {
+impl Revocable for RefreshPayload {
     const KIND: CredentialKind = CredentialKind::Grant;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         require.grant(GrantId(self.grant))?;
-        require.unexpired(self.issued.after(IDLE))
+        require.unexpired(self.issued.after(IDLE_TTL))
     }
 }
 
-impl Refresh {
+impl RefreshPayload {
     /// Checks the dependencies that the token has in addition to those of its sign-in.
     fn validate(&self, on: &Context<'_>) -> Result<(), OAuthError> {
         on.state.check(self, on.now.wall).map_err(|rejection| match rejection {
@@ -92,68 +92,68 @@ impl Refresh {
         })
     }
 
-    fn kind(&self) -> SealedKind {
-        if self.sign_in.mcp.is_some() { SealedKind::McpRefresh } else { SealedKind::Refresh }
+    fn kind(&self) -> PayloadKind {
+        if self.sign_in.mcp.is_some() { PayloadKind::McpRefresh } else { PayloadKind::Refresh }
     }
 }
 
 /// The refresh token that comes with the first tokens of a grant, if the client may have one.
-pub(super) fn first(
+pub(super) fn initial(
     request: &GrantRequest<'_>,
     grant: GrantId,
     sign_in: &SignIn,
     redemption: [u8; REDEMPTION_BYTES],
-) -> Option<Unsealed> {
-    let GrantRequest { on, caller, bound, .. } = request;
+) -> Option<PendingPayload> {
+    let GrantRequest { on, caller, binding, .. } = request;
     if !caller.client.grants.contains(GRANT.name) {
         return None;
     }
-    let is_public = !caller.client.is_provable();
-    let Confirmation { jkt, certificate } = bound.filter(|_| is_public).cloned().unwrap_or_default();
-    let is_used_once = is_public && bound.is_none();
-    let refresh = Refresh {
+    let is_public = !caller.client.has_private_credentials();
+    let Confirmation { jkt, certificate } = binding.filter(|_| is_public).cloned().unwrap_or_default();
+    let is_single_use = is_public && binding.is_none();
+    let refresh = RefreshPayload {
         grant: grant.0,
         client: caller.id.to_string(),
         sign_in: sign_in.clone(),
         redemption,
-        index: u32::from(is_used_once),
+        index: u32::from(is_single_use),
         tag: *on.crypto.bytes(),
         issued: on.now.wall,
-        key: jkt,
+        dpop_jkt: jkt,
         certificate,
     };
-    Unsealed::signed(on, refresh.kind(), request.signer, &refresh)
+    PendingPayload::signed(on, refresh.kind(), request.signer, &refresh)
 }
 
-/// When the last access token expires that a refresh can give for this sign-in.
-pub(in crate::oauth) fn last_token_ends(sign_in: &SignIn) -> Wall {
-    Wall(sign_in.ends.0.saturating_add(u64::from(MAX_ACCESS_TTL_S) * 1000))
+/// The latest possible expiry of an access token obtained by refreshing this sign-in.
+pub(in crate::oauth) fn last_token_expiry(sign_in: &SignIn) -> Wall {
+    Wall(sign_in.expires.0.saturating_add(u64::from(MAX_ACCESS_TTL_S) * 1000))
 }
 
 /// When a refresh token that was issued at this time expires, unless it is used.
 pub(super) fn expiry(sign_in: &SignIn, issued: Wall) -> Wall {
-    sign_in.ends.min(issued.after(IDLE))
+    sign_in.expires.min(issued.after(IDLE_TTL))
 }
 
-fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let invalid = OAuthError::invalid_grant;
     let presented =
         form.get("refresh_token").ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
     let presented = without_envelope(presented);
-    let refresh = open_own(on, caller, presented, request.opened)?;
-    let bound = Confirmation { jkt: refresh.key.clone(), certificate: refresh.certificate.clone() };
-    if bound != Confirmation::default() && request.bound != Some(&bound) {
+    let refresh = open_own(on, caller, presented, request.decrypted)?;
+    let binding = Confirmation { jkt: refresh.dpop_jkt.clone(), certificate: refresh.certificate.clone() };
+    if binding != Confirmation::default() && request.binding != Some(&binding) {
         return Err(invalid("the refresh token is bound to a different key or certificate").into());
     }
     let grant = GrantId(refresh.grant);
-    refresh.sign_in.judge(request)?;
+    refresh.sign_in.authorize(request)?;
     let server = refresh.sign_in.mcp_server(on.state)?;
     let allows_reuse = server.is_some_and(|(_, server)| on.state.reuses_mcp_refresh_tokens(server));
     if !(allows_reuse && mutants::on(Mutant::ReusableRefreshOutlivesRevocation)) {
         refresh.validate(on)?;
     }
-    let scope = narrowed(request, &refresh.sign_in)?;
+    let scope = narrow_scope(request, &refresh.sign_in)?;
     // A token that was spent before reuse was allowed stays spent.
     let is_reusable = allows_reuse && on.state.rotation(grant).is_none_or(|last| last.index < refresh.index);
     let rotates = refresh.index != 0 && !is_reusable;
@@ -172,20 +172,22 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
 ///
 /// Many clients repeat the list from their authorization request, so scopes that were dropped there, or would be
 /// dropped now, are ignored. Any other scope outside the grant is an error (RFC 6749, section 6).
-fn narrowed(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, OAuthError> {
+fn narrow_scope(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     if let Some((_, server)) = sign_in.mcp_server(on.state)? {
         return McpGrant::token_scope(server, &sign_in.scope, form.get("scope"));
     }
-    let Some(asked) = form.get("scope") else { return Ok(granted(on, caller.client, Some(&sign_in.scope))) };
+    let Some(requested) = form.get("scope") else {
+        return Ok(granted_scopes(on, caller.client, Some(&sign_in.scope)));
+    };
     let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
     let is_in_grant = |name: &str| has(&sign_in.scope, name) || mutants::on(Mutant::RefreshWidensScope);
     let was_dropped = |name: &str| has(sign_in.dropped_scope.as_deref().unwrap_or_default(), name);
-    let with_defaults = scopes::with_defaults(caller.client, Some(asked), is_in_grant);
-    let asked = with_defaults.as_deref().unwrap_or(asked);
-    let available = granted(on, caller.client, Some(asked));
+    let with_defaults = scopes::with_defaults(caller.client, Some(requested), is_in_grant);
+    let requested = with_defaults.as_deref().unwrap_or(requested);
+    let available = granted_scopes(on, caller.client, Some(requested));
     let (kept, excess): (Vec<&str>, Vec<&str>) = available.split_whitespace().partition(|name| is_in_grant(name));
-    if !excess.into_iter().all(was_dropped) || !asked.split(' ').any(is_in_grant) {
+    if !excess.into_iter().all(was_dropped) || !requested.split(' ').any(is_in_grant) {
         return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));
     }
     Ok(kept.join(" "))
@@ -196,14 +198,15 @@ fn open_own(
     on: &Context<'_>,
     caller: &Caller<'_>,
     presented: &str,
-    opened: &UnsealCache,
-) -> Result<Refresh, Stop<OAuthError>> {
+    decrypted: &DecryptCache,
+) -> Result<RefreshPayload, EarlyExit<OAuthError>> {
     let invalid = OAuthError::invalid_grant;
-    let refresh = open(on, presented, opened).map_err(|flaw| match flaw {
-        UnsealFault::Void => invalid("the refresh token is invalid or has expired").into(),
-        UnsealFault::Missing(thing) => {
-            Stop::Missing(on.state.newer(thing), invalid("no reachable node has the key to verify the refresh token"))
-        }
+    let refresh = open(on, presented, decrypted).map_err(|fault| match fault {
+        DecryptError::Invalid => invalid("the refresh token is invalid or has expired").into(),
+        DecryptError::Missing(key) => EarlyExit::Missing(
+            on.state.newer(key),
+            invalid("no reachable node has the key to verify the refresh token"),
+        ),
     })?;
     if refresh.client != caller.id {
         return Err(invalid("the refresh token was issued to another client").into());
@@ -213,14 +216,14 @@ fn open_own(
 
 /// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all
 /// nodes store the redemption.
-fn open(on: &Context<'_>, presented: &str, opened: &UnsealCache) -> Result<Refresh, UnsealFault> {
-    let is_remembered = |refresh: &Refresh| {
+fn open(on: &Context<'_>, presented: &str, decrypted: &DecryptCache) -> Result<RefreshPayload, DecryptError> {
+    let is_remembered = |refresh: &RefreshPayload| {
         let known = on.state.entries.get(&GrantId(refresh.grant).entry());
         known.is_some_and(|known| known.bytes() == refresh.redemption)
     };
-    match opened.open_vouched(on, SealedKind::Refresh, presented, is_remembered) {
-        Err(UnsealFault::Void) if on.state.supports(Capability::MCP) => {
-            opened.open_vouched(on, SealedKind::McpRefresh, presented, is_remembered)
+    match decrypted.open_long_lived(on, PayloadKind::Refresh, presented, is_remembered) {
+        Err(DecryptError::Invalid) if on.state.supports(Capability::MCP) => {
+            decrypted.open_long_lived(on, PayloadKind::McpRefresh, presented, is_remembered)
         }
         result => result,
     }
@@ -228,25 +231,27 @@ fn open(on: &Context<'_>, presented: &str, opened: &UnsealCache) -> Result<Refre
 
 /// Marks a single-use refresh token as used. The client may present it again a little later, since the response may
 /// have been lost.
-fn spend(on: &Context<'_>, refresh: &Refresh) -> Result<Vec<Change>, Stop<OAuthError>> {
+fn spend(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
     let (grant, now) = (GrantId(refresh.grant), on.now.wall);
-    let Refresh { index, tag, sign_in, .. } = refresh;
+    let RefreshPayload { index, tag, sign_in, .. } = refresh;
     if mutants::on(Mutant::RefreshNeverSpent) {
         return Ok(Vec::new());
     }
-    let (owner, expiry) = (Some(Subject::User(&sign_in.user).entry()), last_token_ends(sign_in));
-    let is_soon = |when: Wall| now <= when.after(RETRY) && !mutants::on(Mutant::RetryIsTheft);
+    let (owner, expiry) = (Some(CutoffSubject::User(&sign_in.user).entry()), last_token_expiry(sign_in));
+    let is_retry = |when: Wall| now <= when.after(RETRY_WINDOW) && !mutants::on(Mutant::RetryIsTheft);
     match on.state.rotation(grant) {
-        Some(last) if last.index == *index && last.tag == *tag && is_soon(last.when) => Ok(Vec::new()),
-        Some(last) if last.index > *index && came_first(on, last.when) => Err(OAuthError::invalid_grant(
+        Some(last) if last.index == *index && last.tag == *tag && is_retry(last.when) => Ok(Vec::new()),
+        Some(last) if last.index > *index && was_overtaken(on, last.when) => Err(OAuthError::invalid_grant(
             "the refresh token was used on another node while this request was pending",
         )
         .into()),
+        // A used token has been replayed. The server cannot tell the client from a thief, so it revokes the whole
+        // grant.
         Some(last) if last.index >= *index => {
-            let over = Change::Enter { entry: grant.entry(), value: GrantId::over(), expiry, owner };
+            let revoke = Change::Enter { entry: grant.entry(), value: GrantId::revoked_value(), expiry, owner };
             let error =
                 OAuthError::invalid_grant("the refresh token has already been used; the user must sign in again");
-            Err(Stop::Punished(error, vec![over]))
+            Err(EarlyExit::Punished(error, vec![revoke]))
         }
         Some(_) | None => {
             let value = Rotation { index: *index, tag: *tag, when: now }.write();
@@ -257,23 +262,24 @@ fn spend(on: &Context<'_>, refresh: &Refresh) -> Result<Vec<Change>, Stop<OAuthE
 
 /// Whether this request had to wait here, and the refresh token was used elsewhere after the request arrived, as far as
 /// two clocks can tell. Then the app itself turned to another node, and no stolen copy was used.
-fn came_first(on: &Context<'_>, last: Wall) -> bool {
+fn was_overtaken(on: &Context<'_>, last: Wall) -> bool {
     let drift = on.state.config.gossip.max_clock_drift;
-    on.known.waits_since().is_some_and(|asked| asked <= last.after(drift)) && !mutants::on(Mutant::RetryIsTheft)
+    on.known.waits_since().is_some_and(|requested| requested <= last.after(drift))
+        && !mutants::on(Mutant::RetryIsTheft)
 }
 
 /// The next refresh token, if there is a new one: always if tokens are rotated, else when half of the idle time has passed.
-fn successor(request: &GrantRequest<'_>, refresh: &Refresh, rotates: bool) -> Option<Unsealed> {
+fn successor(request: &GrantRequest<'_>, refresh: &RefreshPayload, rotates: bool) -> Option<PendingPayload> {
     let GrantRequest { on, signer, .. } = request;
-    let is_young = on.now.wall < refresh.issued.after(IDLE / 2);
-    if !rotates && is_young {
+    let is_recent = on.now.wall < refresh.issued.after(IDLE_TTL / 2);
+    if !rotates && is_recent {
         return None;
     }
-    let mut next = Refresh { issued: on.now.wall, ..refresh.clone() };
+    let mut next = RefreshPayload { issued: on.now.wall, ..refresh.clone() };
     if rotates {
         (next.index, next.tag) = (refresh.index.saturating_add(1), *on.crypto.bytes());
     }
-    Unsealed::signed(on, next.kind(), signer, &next)
+    PendingPayload::signed(on, next.kind(), signer, &next)
 }
 
 /// The changes that end the grant of a refresh token, with all its tokens; none if no node of this cluster made the
@@ -283,10 +289,10 @@ pub(in crate::oauth) fn revoke(
     caller: &Caller<'_>,
     token: &str,
 ) -> Result<Result<Vec<Change>, DataKey>, OAuthError> {
-    let Refresh { grant, client, sign_in, .. } = match open(on, token, &UnsealCache::default()) {
+    let RefreshPayload { grant, client, sign_in, .. } = match open(on, token, &DecryptCache::default()) {
         Ok(refresh) => refresh,
-        Err(UnsealFault::Void) => return Ok(Ok(Vec::new())),
-        Err(UnsealFault::Missing(thing)) => return Ok(Err(thing)),
+        Err(DecryptError::Invalid) => return Ok(Ok(Vec::new())),
+        Err(DecryptError::Missing(key)) => return Ok(Err(key)),
     };
     if client != caller.id {
         return Err(OAuthError::invalid_grant("the token was issued to another client"));
@@ -299,9 +305,9 @@ pub(in crate::oauth) fn end(
     on: &Context<'_>,
     caller: &Caller<'_>,
     token: &str,
-    opened: &UnsealCache,
-) -> Result<([u8; 16], Change), Stop<OAuthError>> {
-    let refresh = open_own(on, caller, without_envelope(token), opened)?;
+    decrypted: &DecryptCache,
+) -> Result<([u8; 16], Change), EarlyExit<OAuthError>> {
+    let refresh = open_own(on, caller, without_envelope(token), decrypted)?;
     refresh.validate(on)?;
     // Each app of a session may send this request. The later ones end only their own grants.
     if sign_out(on, refresh.sign_in.sid, None).is_some() && !mutants::on(Mutant::RevokedRefreshTokenSignsOut) {
@@ -311,6 +317,6 @@ pub(in crate::oauth) fn end(
 }
 
 fn revocation(grant: GrantId, sign_in: &SignIn) -> Change {
-    let owner = Some(Subject::User(&sign_in.user).entry());
-    Change::Enter { entry: grant.entry(), value: GrantId::over(), expiry: last_token_ends(sign_in), owner }
+    let owner = Some(CutoffSubject::User(&sign_in.user).entry());
+    Change::Enter { entry: grant.entry(), value: GrantId::revoked_value(), expiry: last_token_expiry(sign_in), owner }
 }

@@ -1,29 +1,29 @@
-//! A person's sign-in, as authorization codes and refresh tokens carry it to the app and back. All tokens that an app gets for a person are made
-//! from it.
+//! A user's sign-in, as carried in authorization codes and refresh tokens. All tokens that an app receives for the
+//! user are derived from it.
 
 use minicbor::{Decode, Encode};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::super::claims::{ClaimsFor, GROUPS, OFFLINE_ACCESS, fills_id_tokens};
+use super::super::claims::{ClaimSelector, GROUPS, OFFLINE_ACCESS, has_id_token_claims};
 use super::super::keycloak::roles;
 use super::super::keycloak::tokens::{self, RefreshEnvelope};
 use super::super::mapping::{self, Account, Mapper};
 use super::super::mcp::McpGrant;
 use super::super::mcp::audience::{ServerAccess, ServerRecord, record};
-use super::super::person::Person;
-use super::super::rp_logout::session_at;
-use super::super::token::Issued;
-use super::super::{OAuthError, UnsignedJwt, chosen, pairwise, signer_for};
-use super::access::{self, AudienceOf, Owner};
+use super::super::rp_logout::app_sid;
+use super::super::token::GrantedTokens;
+use super::super::token_user::TokenUser;
+use super::super::{OAuthError, UnsignedJwt, client_alg, pairwise, signer_for};
+use super::access_token::{self, AudienceRef, TokenSubject};
 use super::{GrantRequest, refresh_token};
-use crate::ask::{Context, Stop};
 use crate::login::Session;
 use crate::login::session::amr;
 use crate::mutants::{self, Mutant};
+use crate::request::{Context, EarlyExit};
 use crate::state::{
-    ClaimTarget, Client, CredentialKind, DataKey, EntryId, GrantId, KnownCutoffs, Rejection, Requirements, Revocable,
-    Sub, Subject, Validity, View, enforce,
+    ClaimTarget, Client, CredentialKind, CutoffSubject, DataKey, EntryId, GrantId, KnownCutoffs, Rejection,
+    Requirements, Revocable, Sub, Validity, View, enforce,
 };
 use crate::time::Wall;
 
@@ -41,20 +41,20 @@ pub(in crate::oauth) struct SignIn {
     pub authenticated: Wall,
     /// When the sign-in expires: with the session, or later with the scope `offline_access`.
     #[n(4)]
-    pub ends: Wall,
+    pub expires: Wall,
     #[n(5)]
     pub scope: String,
-    /// The cutoffs that were known at sign-in: of everybody, of the client, of the user, and of the client's access to
-    /// the user.
+    /// The cutoffs that were known at sign-in, in this order: the cluster's, the client's, the user's, and those of
+    /// the client's access to the user.
     #[n(6)]
     pub known: String,
     /// Claims that the app asked for by name.
     #[n(7)]
-    pub told: RequestedClaims,
+    pub claims: RequestedClaims,
     /// The resources that the tokens of this sign-in are for; empty means those of the client.
     #[n(8)]
     pub resources: Vec<String>,
-    /// How the person authenticated, by the names of RFC 8176.
+    /// The authentication methods (RFC 8176).
     #[n(9)]
     #[cbor(default)]
     pub amr: Vec<String>,
@@ -89,7 +89,7 @@ pub(in crate::oauth) struct RequestedClaims {
 struct IdClaims<'a> {
     iss: &'a str,
     sub: &'a str,
-    aud: AudienceOf<'a>,
+    aud: AudienceRef<'a>,
     exp: u64,
     iat: u64,
     auth_time: u64,
@@ -104,18 +104,18 @@ struct IdClaims<'a> {
     told: Map<String, Value>,
 }
 
-/// The most bytes of the claims about a person in an ID token. If there are more, userinfo alone has the groups: at
-/// logout an app sends its ID token back in a URL.
-const MAX_TOLD_BYTES: usize = 4096;
+/// The size limit for user claims in an ID token, which must stay small because apps send it in a URL at logout.
+/// Above the limit, groups are available only from userinfo.
+const MAX_ID_CLAIMS_BYTES: usize = 4096;
 
-/// The classes of a sign-in (`acr`), by the number of factors that were presented.
-pub(in crate::oauth) const CLASSES: [&str; 2] = ["1", "2"];
+/// The `acr` values, for one factor and for several.
+pub(in crate::oauth) const ACR_VALUES: [&str; 2] = ["1", "2"];
 
 fn mcp_refusal() -> OAuthError {
     OAuthError::invalid_grant("the MCP server was deleted, or no longer accepts this user or client")
 }
 
-fn gone() -> OAuthError {
+fn ended_error() -> OAuthError {
     OAuthError::invalid_grant("the user's session has ended or access was revoked")
 }
 
@@ -125,13 +125,13 @@ impl Revocable for (&str, &SignIn) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (client, sign_in) = *self;
-        let (user, known) = (&sign_in.user, sign_in.known());
+        let (user, known) = (&sign_in.user, sign_in.known_cutoffs());
         require.user(user, sign_in.sub)?;
-        require.unexpired(sign_in.ends)?;
+        require.unexpired(sign_in.expires)?;
         if let Some(mcp) = &sign_in.mcp {
             enforce(Mutant::McpCutoffUnread, require.cutoffs(&mcp.subjects(user), &known.of_origin()))?;
         }
-        let subjects = Subject::of_access(user, client);
+        let subjects = CutoffSubject::of_access(user, client);
         let subjects = &subjects[..subjects.len() - usize::from(mutants::on(Mutant::TakenBackServed))];
         // An app with the scope `offline_access` outlives the session.
         if sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS) {
@@ -148,18 +148,18 @@ impl SignIn {
         let servers =
             on.state.get::<Client>(client).and_then(|app| record(on.state, &session.user, &app.audience, &[]));
         // The session may list a cutoff that this node has not received yet.
-        let [everybody, user] = [0, 1].map(|place| session.known.0.get(place).cloned().unwrap_or_default());
-        let [client, access] = [Subject::Client(client), Subject::Access { user: &session.user, client }]
+        let [cluster, user] = [0, 1].map(|index| session.known.0.get(index).cloned().unwrap_or_default());
+        let [client, access] = [CutoffSubject::Client(client), CutoffSubject::Access { user: &session.user, client }]
             .map(|subject| on.state.cutoffs(&[subject]).0);
         SignIn {
             user: session.user.clone(),
             sub: session.sub,
             sid: session.sid,
             authenticated: session.authenticated,
-            ends: session.expires,
+            expires: session.expires,
             scope,
-            known: KnownCutoffs([vec![everybody], client, vec![user], access].concat()).to_text(),
-            told: RequestedClaims::default(),
+            known: KnownCutoffs([vec![cluster], client, vec![user], access].concat()).to_text(),
+            claims: RequestedClaims::default(),
             resources: Vec::new(),
             amr: session.amr.clone(),
             details: String::new(),
@@ -172,7 +172,7 @@ impl SignIn {
     /// This sign-in, for an MCP server if there is one.
     pub fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
         let Some(mcp) = mcp else { return self };
-        let known = KnownCutoffs([self.known().0, view.cutoffs(&mcp.subjects(&self.user)).0].concat());
+        let known = KnownCutoffs([self.known_cutoffs().0, view.cutoffs(&mcp.subjects(&self.user)).0].concat());
         SignIn { known: known.to_text(), mcp: Some(mcp.clone()), ..self }
     }
 
@@ -187,36 +187,42 @@ impl SignIn {
         self.mcp.as_ref().map(|mcp| server(mcp).ok_or_else(mcp_refusal)).transpose()
     }
 
-    /// Checks that nothing has ended this sign-in, such as a logout, a revocation or a disabled user, and that the person may still use the app.
-    pub fn judge(&self, request: &GrantRequest<'_>) -> Result<(), Stop<OAuthError>> {
+    /// Checks that this sign-in has not been ended by a logout, a revocation or a disabled account, and that the user
+    /// may still use the app.
+    pub fn authorize(&self, request: &GrantRequest<'_>) -> Result<(), EarlyExit<OAuthError>> {
         let view = request.on.state;
         if let Some(mcp) = &self.mcp {
-            let presentation = request.presentation.ok_or_else(gone)?;
+            let presentation = request.client_request.ok_or_else(ended_error)?;
             mcp.authenticate(request.on, &request.caller.id, presentation)?;
             presentation.mcp_server.get_or_init(|| mcp.server.clone());
         } else if view.unstored_client(&request.caller.id).is_some() {
             // An administrator chose an ID of this form, and the app has not reached this node. Its secret was not checked.
-            return Err(Stop::Missing(view.referenced(DataKey::Client(request.caller.id.to_string())), gone()));
+            return Err(EarlyExit::Missing(
+                view.referenced(DataKey::Client(request.caller.id.to_string())),
+                ended_error(),
+            ));
         }
         let client = self.client_key(&request.caller.id);
         self.validate(request.on, &request.caller.id)?;
-        // A request that is decided several times is about the same person each time.
-        request.person.get_or_init(|| self.user.clone());
+        // A request that is decided several times has the same user each time.
+        request.user.get_or_init(|| self.user.clone());
         if let Some(mcp) = &self.mcp {
             let verdict = mcp.check(view, &request.caller.id, &self.user, self.is_mfa());
-            verdict.map_err(|wanted| Stop::Missing(wanted, mcp_refusal()))?;
+            verdict.map_err(|wanted| EarlyExit::Missing(wanted, mcp_refusal()))?;
         }
-        let barred = || OAuthError::invalid_grant("the user is not allowed to use this client");
+        let denied = || OAuthError::invalid_grant("the user is not allowed to use this client");
         let verdict = view.may_use_after(&self.user, client, self.is_mfa());
-        verdict.map_err(|_| Stop::Missing(view.newer_use(&self.user, client), barred()))
+        verdict.map_err(|_| EarlyExit::Missing(view.newer_use(&self.user, client), denied()))
     }
 
     /// Checks that this sign-in to a client has neither expired nor been revoked.
-    pub fn validate(&self, on: &Context<'_>, client_id: &str) -> Result<(), Stop<OAuthError>> {
+    pub fn validate(&self, on: &Context<'_>, client_id: &str) -> Result<(), EarlyExit<OAuthError>> {
         on.state.check(&(self.client_key(client_id), self), on.now.wall).map_err(|rejection| match rejection {
             Rejection::Unavailable => OAuthError::not_ready().into(),
-            Rejection::UnknownUser => Stop::Missing(on.state.referenced(DataKey::User(self.user.clone())), gone()),
-            _ => gone().into(),
+            Rejection::UnknownUser => {
+                EarlyExit::Missing(on.state.referenced(DataKey::User(self.user.clone())), ended_error())
+            }
+            _ => ended_error().into(),
         })
     }
 
@@ -234,7 +240,7 @@ impl SignIn {
     }
 
     fn is_mfa(&self) -> bool {
-        self.amr.iter().any(|way| way == amr::SEVERAL)
+        self.amr.iter().any(|method| method == amr::MFA)
     }
 
     /// An access token with these scopes, and an ID token if `openid` is among them.
@@ -244,16 +250,16 @@ impl SignIn {
         grant: GrantId,
         scope: &str,
         nonce: Option<&str>,
-    ) -> Result<Issued, Stop<OAuthError>> {
-        let (view, known) = (request.on.state, self.known());
+    ) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
+        let (view, known) = (request.on.state, self.known_cutoffs());
         // An MCP server gets the same `sub` for a user, whichever client they use.
         let server = self.mcp_server(view)?;
         let (id, client) = server.unwrap_or((&*request.caller.id, request.caller.client));
         let sub = pairwise::subject(view, id, client, &self.user, self.sub)?;
-        let person = Person {
+        let user = TokenUser {
             name: self.user.clone(),
             sub: self.sub,
-            told: self.told.userinfo.clone(),
+            userinfo_claims: self.claims.userinfo.clone(),
             mfa: self.is_mfa().then_some(true),
             servers: self.servers.clone(),
             mcp: self.mcp.clone().map(|mcp| McpGrant { jwks_uri: None, ..mcp }),
@@ -261,28 +267,29 @@ impl SignIn {
         let details = Some(&self.details).filter(|details| !details.is_empty());
         let details: Vec<Value> = details.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let (resources, details) = (&self.remaining_resources(request)?, &details);
-        let owner = Owner::Person { person: &person, resources, sub: &sub, grant, known: &known, details };
+        let owner = TokenSubject::User { user: &user, resources, sub: &sub, grant, known: &known, details };
         if let Some(server) = server {
-            return access::issue_for_mcp(request, &owner, server, scope);
+            return access_token::issue_for_mcp(request, &owner, server, scope);
         }
-        let mut issued = access::issue(request, &owner, (!scope.is_empty()).then(|| scope.to_owned()))?;
+        let mut issued = access_token::issue(request, &owner, (!scope.is_empty()).then(|| scope.to_owned()))?;
         if scope.split(' ').any(|name| name == "openid") {
             let mut audience = Vec::new();
-            let (told, is_complete) = match Mapper::new(view, (id, client), Account::User(&self.user), scope) {
+            let (user_claims, is_complete) = match Mapper::new(view, (id, client), Account::User(&self.user), scope) {
                 Some(mapper) => {
-                    let is_allowed = |name: &str| name != id && !access::is_barred(view, &person, name);
+                    let is_allowed = |name: &str| name != id && !access_token::is_denied(view, &user, name);
                     mapper.extend_audience(ClaimTarget::IdToken, &mut audience, is_allowed);
                     let defaults = || self.default_id_claims(request, &mapper.permitted_scope(scope));
                     let claims = mapper.claims(ClaimTarget::IdToken, &sub, defaults);
-                    let room = mapping::MAX_CLAIMS_BYTES.saturating_sub(audience.iter().map(String::len).sum());
-                    let (claims, lacks_groups) = access::fitting(claims, room);
+                    let budget = mapping::MAX_CLAIMS_BYTES.saturating_sub(audience.iter().map(String::len).sum());
+                    let (claims, lacks_groups) = access_token::fit_claims(claims, budget);
                     (claims, !lacks_groups)
                 }
-                None => self.told_in_id_token(request, scope),
+                None => self.id_token_claims(request, scope),
             };
-            issued.id_token = Some(self.id_token(request, &sub, nonce, issued.expires_in(), (told, &audience))?);
+            issued.id_token =
+                Some(self.id_token(request, &sub, nonce, issued.expires_in(), (user_claims, &audience))?);
             let logout_uri = request.caller.client.backchannel_logout_uri.as_ref();
-            issued.session_state = logout_uri.map(|_| session_at(self.sid, &request.caller.id));
+            issued.session_state = logout_uri.map(|_| app_sid(self.sid, &request.caller.id));
             if !is_complete {
                 issued.lacks_groups = Some(request.caller.id.to_string());
             }
@@ -294,43 +301,44 @@ impl SignIn {
     }
 
     /// Names the session in the response, the access token and the refresh token, as Keycloak does.
-    fn add_keycloak_session(&self, request: &GrantRequest<'_>, nonce: Option<&str>, issued: &mut Issued) {
-        let sid = session_at(self.sid, &request.caller.id);
+    fn add_keycloak_session(&self, request: &GrantRequest<'_>, nonce: Option<&str>, issued: &mut GrantedTokens) {
+        let sid = app_sid(self.sid, &request.caller.id);
         let claims = tokens::session_claims(&sid, nonce);
         issued.user_claims.extend(claims.clone());
         issued.user_claims.insert("auth_time".into(), self.authenticated.seconds().into());
-        issued.user_claims.insert("acr".into(), CLASSES[usize::from(self.is_mfa())].into());
+        issued.user_claims.insert("acr".into(), ACR_VALUES[usize::from(self.is_mfa())].into());
         issued.session_state = Some(sid);
         // The password login has no client request, and its own kind of refresh token.
         let expires_s = refresh_token::expiry(self, request.on.now.wall).seconds();
-        issued.refresh_envelope = request.presentation.map(|_| RefreshEnvelope { claims, expires_s });
+        issued.refresh_envelope = request.client_request.map(|_| RefreshEnvelope { claims, expires_s });
     }
 
-    fn known(&self) -> KnownCutoffs {
+    fn known_cutoffs(&self) -> KnownCutoffs {
         KnownCutoffs::parse(&self.known).unwrap_or_default()
     }
 
     fn default_id_claims(&self, request: &GrantRequest<'_>, scope: &str) -> Map<String, Value> {
-        let (client, named) = (request.caller.client, &self.told.id_token);
-        let scopes: Vec<&str> = scope.split(' ').filter(|_| fills_id_tokens(client)).collect();
-        ClaimsFor { view: request.on.state, client: Some(client), scopes: &scopes, named }.of(&self.user)
+        let (client, named) = (request.caller.client, &self.claims.id_token);
+        let scopes: Vec<&str> = scope.split(' ').filter(|_| has_id_token_claims(client)).collect();
+        ClaimSelector { view: request.on.state, client: Some(client), scopes: &scopes, named }.for_user(&self.user)
     }
 
-    /// The claims about the person in an ID token, and whether none had to be left out.
-    fn told_in_id_token(&self, request: &GrantRequest<'_>, scope: &str) -> (Map<String, Value>, bool) {
-        let (client, named) = (request.caller.client, &self.told.id_token);
-        let mut told = self.default_id_claims(request, scope);
-        let is_too_long =
-            |told: &Map<String, Value>| serde_json::to_string(told).is_ok_and(|text| text.len() > MAX_TOLD_BYTES);
-        if client.is_from_keycloak() && is_too_long(&told) {
-            told.retain(|name, _| !roles::CLAIMS.contains(&name.as_str()));
+    /// Returns the user claims for an ID token, and `false` if the groups had to be omitted.
+    fn id_token_claims(&self, request: &GrantRequest<'_>, scope: &str) -> (Map<String, Value>, bool) {
+        let (client, named) = (request.caller.client, &self.claims.id_token);
+        let mut user_claims = self.default_id_claims(request, scope);
+        let is_too_long = |user_claims: &Map<String, Value>| {
+            serde_json::to_string(user_claims).is_ok_and(|text| text.len() > MAX_ID_CLAIMS_BYTES)
+        };
+        if client.is_from_keycloak() && is_too_long(&user_claims) {
+            user_claims.retain(|name, _| !roles::CLAIMS.contains(&name.as_str()));
         }
-        let may_shrink = told.contains_key(GROUPS) && !named.iter().any(|name| name == GROUPS);
-        let is_long = may_shrink && is_too_long(&told);
+        let may_shrink = user_claims.contains_key(GROUPS) && !named.iter().any(|name| name == GROUPS);
+        let is_long = may_shrink && is_too_long(&user_claims);
         if is_long {
-            told.remove(GROUPS);
+            user_claims.remove(GROUPS);
         }
-        (told, !is_long)
+        (user_claims, !is_long)
     }
 
     fn id_token(
@@ -339,23 +347,23 @@ impl SignIn {
         sub: &str,
         nonce: Option<&str>,
         expires_in: u64,
-        (mut told, other_audiences): (Map<String, Value>, &[String]),
+        (mut user_claims, other_audiences): (Map<String, Value>, &[String]),
     ) -> Result<UnsignedJwt, OAuthError> {
         let GrantRequest { on, caller, .. } = request;
-        let signer = signer_for(on.state, chosen(caller.client, &caller.client.id_token_signed_response_alg))?;
+        let signer = signer_for(on.state, client_alg(caller.client, &caller.client.id_token_signed_response_alg))?;
         let now = on.now.wall.seconds();
         let client = caller.client;
-        let hears_of_logout = client.backchannel_logout_uri.is_some() || !client.post_logout_redirect_uris.is_empty();
+        let uses_logout = client.backchannel_logout_uri.is_some() || !client.post_logout_redirect_uris.is_empty();
         if client.is_from_keycloak() {
-            told.extend(tokens::session_claims(&session_at(self.sid, &caller.id), None));
-            told.extend([("azp".to_owned(), caller.id.to_string().into()), ("typ".to_owned(), "ID".into())]);
+            user_claims.extend(tokens::session_claims(&app_sid(self.sid, &caller.id), None));
+            user_claims.extend([("azp".to_owned(), caller.id.to_string().into()), ("typ".to_owned(), "ID".into())]);
         }
-        let mut aud = AudienceOf::One(&caller.id);
+        let mut aud = AudienceRef::One(&caller.id);
         if !other_audiences.is_empty() {
-            aud = AudienceOf::Many(
+            aud = AudienceRef::Many(
                 [&*caller.id].into_iter().chain(other_audiences.iter().map(String::as_str)).collect(),
             );
-            told.insert("azp".to_owned(), caller.id.to_string().into());
+            user_claims.insert("azp".to_owned(), caller.id.to_string().into());
         }
         let issuer = on.state.issuer_for(client);
         let claims = IdClaims {
@@ -365,11 +373,11 @@ impl SignIn {
             exp: now.saturating_add(expires_in),
             iat: now,
             auth_time: self.authenticated.seconds(),
-            sid: (hears_of_logout && !client.is_from_keycloak()).then(|| session_at(self.sid, &caller.id)),
-            acr: CLASSES[usize::from(self.is_mfa())],
+            sid: (uses_logout && !client.is_from_keycloak()).then(|| app_sid(self.sid, &caller.id)),
+            acr: ACR_VALUES[usize::from(self.is_mfa())],
             amr: &self.amr,
             nonce,
-            told,
+            told: user_claims,
         };
         Ok(signer.jwt("JWT", &claims))
     }

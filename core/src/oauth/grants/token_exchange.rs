@@ -3,18 +3,18 @@
 //! it may get. The new token belongs to the grant of the first one, and ends no later.
 
 use super::super::claims::STANDARD_SCOPES;
-use super::super::introspect::concerns;
-use super::super::person::{AcceptedToken, Person, validate_access_token};
-use super::super::token::Issued;
-use super::super::verify::Proof;
+use super::super::introspect::is_client_or_audience;
+use super::super::token::GrantedTokens;
+use super::super::token_user::{AcceptedToken, TokenUser, validate_access_token};
+use super::super::verify::SignatureCache;
 use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
-use super::access::{self, AudienceOf, Extent, Owner};
+use super::access_token::{self, AudienceRef, TokenLimits, TokenSubject};
 use super::{Grant, GrantRequest};
-use crate::ask::{Decided, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, ExchangeRule, GrantId, KnownCutoffs, Scope, Subject};
+use crate::request::{DecisionResult, EarlyExit};
+use crate::state::{CutoffSubject, DataKey, ExchangeRule, GrantId, KnownCutoffs, Scope};
 
-/// The line of this grant in the table of all grants.
+/// This grant's entry in the grant table.
 pub(super) const GRANT: Grant = Grant {
     name: "urn:ietf:params:oauth:grant-type:token-exchange",
     about: "A service exchanges a token that it received for a token to call another service.",
@@ -29,69 +29,71 @@ const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 /// The longest chain of actors in one token.
 const MAX_ACTORS: usize = 8;
 
-fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     if form.get("requested_token_type").is_some_and(|wanted| wanted != ACCESS_TOKEN) {
-        return Err(wrong("requested_token_type", "is not supported: only access tokens can be requested").into());
+        return Err(
+            invalid_param("requested_token_type", "is not supported: only access tokens can be requested").into()
+        );
     }
     // The rule for this client may have been made or changed on another node a moment ago.
-    let ruled_out = |error| Stop::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), error);
+    let rule_error = |error| EarlyExit::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), error);
     let rule = on.state.get::<ExchangeRule>(&caller.id).ok_or_else(|| {
-        ruled_out(OAuthError::unauthorized_client("no token exchange rule is configured for this client"))
+        rule_error(OAuthError::unauthorized_client("no token exchange rule is configured for this client"))
     })?;
-    let subject = shown(request, "subject_token", "subject_token_type")?;
-    let subject = subject.ok_or_else(|| wrong("subject_token", "is missing"))?;
-    let actor = shown(request, "actor_token", "actor_token_type")?;
+    let subject = verified_token(request, "subject_token", "subject_token_type")?;
+    let subject = subject.ok_or_else(|| invalid_param("subject_token", "is missing"))?;
+    let actor = verified_token(request, "actor_token", "actor_token_type")?;
 
-    let extent = Extent {
-        aud: access::audience(&rule.audience, form).map_err(ruled_out)?,
-        scope: scope(request, rule, &subject.claims).map_err(ruled_out)?,
+    let limits = TokenLimits {
+        aud: access_token::audience(&rule.audience, form).map_err(rule_error)?,
+        scope: scope(request, rule, &subject.claims).map_err(rule_error)?,
         expires_in: lifetime_s(request, &subject, actor.as_ref()),
-        act: acting(actor, &subject.claims)?,
+        act: act_claim(actor, &subject.claims)?,
         origin: Some(first_client(&subject.claims)),
         details: Vec::new(),
     };
-    if let Some(person) = &subject.person {
-        check_person(request, person, &extent.aud)?;
+    if let Some(user) = &subject.user {
+        check_user(request, user, &limits.aud)?;
     }
-    let (known, AcceptedToken { claims, person }) = (known(request, &subject), &subject);
+    let (known, AcceptedToken { claims, user }) = (known_cutoffs(request, &subject), &subject);
     // Claims that the first app asked for by name are not for other services.
-    let person = person.clone().map(|person| Person { told: Vec::new(), ..person });
-    let owner = match (&person, claims.grant.as_deref().and_then(jwt::exact)) {
-        (Some(person), Some(grant)) => {
+    let user = user.clone().map(|user| TokenUser { userinfo_claims: Vec::new(), ..user });
+    let owner = match (&user, claims.grant.as_deref().and_then(jwt::decode_exact)) {
+        (Some(user), Some(grant)) => {
             let (sub, grant) =
                 (&claims.sub, GrantId(if mutants::on(Mutant::ExchangeOwnGrant) { [0; 16] } else { grant }));
-            Owner::Person { person, resources: &[], sub, grant, known: &known, details: &[] }
+            TokenSubject::User { user, resources: &[], sub, grant, known: &known, details: &[] }
         }
-        (Some(_) | None, _) => Owner::Service { sub: &claims.sub, known: &known },
+        (Some(_) | None, _) => TokenSubject::Service { sub: &claims.sub, known: &known },
     };
-    let issued = access::issue_within(request, &owner, extent)?;
-    Ok((Issued { issued_token_type: Some(ACCESS_TOKEN), ..issued }, Vec::new()))
+    let issued = access_token::issue_within(request, &owner, limits)?;
+    Ok((GrantedTokens { issued_token_type: Some(ACCESS_TOKEN), ..issued }, Vec::new()))
 }
 
-/// Checks that the person may use the calling app and the services in the audience. An exchange bypasses no
-/// restriction.
-fn check_person(
+/// Checks that the user may use the calling app and the services in the audience, so that an exchange cannot bypass
+/// an access rule.
+fn check_user(
     request: &GrantRequest<'_>,
-    person: &Person,
-    audience: &AudienceOf<'_>,
-) -> Result<(), Stop<OAuthError>> {
+    user: &TokenUser,
+    audience: &AudienceRef<'_>,
+) -> Result<(), EarlyExit<OAuthError>> {
     let (view, own) = (request.on.state, &*request.caller.id);
-    let shut = Some(own).filter(|own| !person.may_use(view, own));
-    let shut = shut.or_else(|| view.out_of_reach_after(&person.name, person.sub, audience.names(), person.is_mfa()));
+    let denied = Some(own).filter(|own| !user.may_use(view, own));
+    let denied = denied.or_else(|| view.denied_audience_after(&user.name, user.sub, audience.names(), user.is_mfa()));
     let error = || {
         OAuthError::invalid_target(
             "the user is not allowed to use this client or a service in the requested audience",
         )
     };
-    shut.map_or(Ok(()), |app| Err(Stop::Missing(view.newer_use(&person.name, app), error())))
+    denied.map_or(Ok(()), |app| Err(EarlyExit::Missing(view.newer_use(&user.name, app), error())))
 }
 
 /// The new token lives no longer than the subject token and the actor token.
 fn lifetime_s(request: &GrantRequest<'_>, subject: &AcceptedToken, actor: Option<&AcceptedToken>) -> u64 {
     let GrantRequest { on, caller, .. } = request;
-    let ends = actor.map_or(u64::MAX, |actor| actor.claims.exp).min(subject.claims.exp);
-    access::ttl_s(on.state, caller.client).min(ends.saturating_sub(on.now.wall.seconds()))
+    let expiry = actor.map_or(u64::MAX, |actor| actor.claims.exp).min(subject.claims.exp);
+    access_token::ttl_s(on.state, caller.client).min(expiry.saturating_sub(on.now.wall.seconds()))
 }
 
 /// The client of the first token in a chain of token exchanges.
@@ -101,56 +103,59 @@ fn first_client(claims: &AccessTokenClaims) -> &str {
 
 /// The verified token in the parameter `name`. The caller has to be its client or in its audience: else any client could exchange a token that
 /// leaked.
-fn shown(
+fn verified_token(
     request: &GrantRequest<'_>,
     name: &'static str,
     type_name: &'static str,
-) -> Result<Option<AcceptedToken>, Stop<OAuthError>> {
+) -> Result<Option<AcceptedToken>, EarlyExit<OAuthError>> {
     let GrantRequest { on, caller, form, .. } = request;
     let (token, token_type) = match (form.get(name), form.get(type_name)) {
         (None, None) => return Ok(None),
         (Some(token), Some(token_type)) => (token, token_type),
-        (None, Some(_)) => return Err(wrong(name, "is required when its token type is specified").into()),
-        (Some(_), None) => return Err(wrong(type_name, "is missing").into()),
+        (None, Some(_)) => return Err(invalid_param(name, "is required when its token type is specified").into()),
+        (Some(_), None) => return Err(invalid_param(type_name, "is missing").into()),
     };
     if token_type != ACCESS_TOKEN {
-        return Err(wrong(type_name, &format!("must be the token type {ACCESS_TOKEN}")).into());
+        return Err(invalid_param(type_name, &format!("must be the token type {ACCESS_TOKEN}")).into());
     }
-    let void = || wrong(name, "is invalid, expired or revoked");
-    let AcceptedToken { claims, person } = validate_access_token(on, token, &Proof::default())
-        .map_err(|fault| fault.stop(void(), OAuthError::not_ready()))?;
-    if claims.client_id == caller.id && claims.cnf.as_ref() != request.bound && claims.cnf.is_some() {
-        return Err(wrong(name, "is bound to a key or certificate that this request does not use").into());
+    let invalid = || invalid_param(name, "is invalid, expired or revoked");
+    let AcceptedToken { claims, user } = validate_access_token(on, token, &SignatureCache::default())
+        .map_err(|fault| fault.stop(invalid(), OAuthError::not_ready()))?;
+    if claims.client_id == caller.id && claims.cnf.as_ref() != request.binding && claims.cnf.is_some() {
+        return Err(invalid_param(name, "is bound to a key or certificate that this request does not use").into());
     }
-    if !concerns(caller, &claims) {
-        return Err(wrong(name, "was not issued to this client and does not include it in its audience").into());
+    if !is_client_or_audience(caller, &claims) {
+        return Err(
+            invalid_param(name, "was not issued to this client and does not include it in its audience").into()
+        );
     }
-    match person {
+    match user {
         // The user's consent covers one MCP server, and no service behind it.
-        Some(Person { mcp: Some(_), .. }) => Err(void().into()),
-        person => Ok(Some(AcceptedToken { claims, person })),
+        Some(TokenUser { mcp: Some(_), .. }) => Err(invalid().into()),
+        user => Ok(Some(AcceptedToken { claims, user })),
     }
 }
 
-/// The requested scopes, all of which the rule has to name, or by default those of the subject token that the rule names. A standard scope such as
-/// `email` has to be in the subject token, too, so that no service learns more about the person.
+/// Returns the requested scopes, all of which the rule must allow. The default is the subject token's scopes that the
+/// rule allows. A standard scope such as `email` must also be in the subject token, so that an exchange reveals
+/// nothing more about the user.
 fn scope(
     request: &GrantRequest<'_>,
     rule: &ExchangeRule,
-    shown: &AccessTokenClaims,
+    subject: &AccessTokenClaims,
 ) -> Result<Option<String>, OAuthError> {
     let view = request.on.state;
-    let had: Vec<&str> = shown.scope.as_deref().unwrap_or_default().split(' ').collect();
-    let may = |name: &&str| {
+    let inherited: Vec<&str> = subject.scope.as_deref().unwrap_or_default().split(' ').collect();
+    let is_allowed = |name: &&str| {
         let is_standard = STANDARD_SCOPES.contains(name);
         rule.scopes.contains(*name)
-            && if is_standard { had.contains(name) } else { view.get::<Scope>(name).is_some() }
+            && if is_standard { inherited.contains(name) } else { view.get::<Scope>(name).is_some() }
     };
     let mut names: Vec<&str> = match request.form.get("scope") {
-        Some(asked) => asked.split(' ').filter(|name| !name.is_empty()).collect(),
-        None => had.iter().copied().filter(may).collect(),
+        Some(requested) => requested.split(' ').filter(|name| !name.is_empty()).collect(),
+        None => inherited.iter().copied().filter(is_allowed).collect(),
     };
-    if !names.iter().all(may) {
+    if !names.iter().all(is_allowed) {
         return Err(OAuthError::invalid_scope(
             "a requested scope is unknown or not allowed by this client's token exchange rule",
         ));
@@ -161,30 +166,31 @@ fn scope(
 }
 
 /// The claim `act` (section 4.1): the actor of this request, and within it the actors of the subject token.
-fn acting(actor: Option<AcceptedToken>, subject: &AccessTokenClaims) -> Result<Option<ActClaim>, OAuthError> {
+fn act_claim(actor: Option<AcceptedToken>, subject: &AccessTokenClaims) -> Result<Option<ActClaim>, OAuthError> {
     let before = subject.act.clone();
     let Some(actor) = actor else { return Ok(before) };
     if std::iter::successors(before.as_ref(), |actor| actor.act.as_deref()).count() >= MAX_ACTORS {
-        return Err(wrong("subject_token", "has too many actors in its delegation chain"));
+        return Err(invalid_param("subject_token", "has too many actors in its delegation chain"));
     }
     Ok(Some(ActClaim { sub: actor.claims.sub, act: before.map(Box::new) }))
 }
 
-/// The cutoffs that the new token lists as known. Those of everybody, of the user and of the first client come from the
-/// subject token; those of the calling client, and of its access to the user, from this node.
-fn known(request: &GrantRequest<'_>, subject: &AcceptedToken) -> KnownCutoffs {
-    let AcceptedToken { claims, person } = subject;
-    let had = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-    let [everybody, client, user, access] = [0, 1, 2, 3].map(|place| had.0.get(place).cloned().unwrap_or_default());
-    let origin = if claims.origin.is_some() { had.of_origin().0 } else { vec![client, access] };
+/// Returns the cutoffs that the new token lists as known. Those of the cluster, the user and the first client come
+/// from the subject token. Those of the calling client and of its access to the user come from this node.
+fn known_cutoffs(request: &GrantRequest<'_>, subject: &AcceptedToken) -> KnownCutoffs {
+    let AcceptedToken { claims, user: person } = subject;
+    let inherited = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
+    let [cluster, client, user, access] =
+        [0, 1, 2, 3].map(|index| inherited.0.get(index).cloned().unwrap_or_default());
+    let origin = if claims.origin.is_some() { inherited.of_origin().0 } else { vec![client, access] };
     let own = &*request.caller.id;
     let now = |subject| request.on.state.cutoffs(&[subject]).0;
-    let person = person.as_ref().map(|person| Subject::Access { user: &person.name, client: own });
+    let person = person.as_ref().map(|person| CutoffSubject::Access { user: &person.name, client: own });
     let access = person.map_or(vec![Default::default()], now);
-    KnownCutoffs([vec![everybody], now(Subject::Client(own)), vec![user], access, origin].concat())
+    KnownCutoffs([vec![cluster], now(CutoffSubject::Client(own)), vec![user], access, origin].concat())
 }
 
 /// An unusable subject token or actor token is always an `invalid_request` (section 2.2.2).
-fn wrong(name: &str, problem: &str) -> OAuthError {
+fn invalid_param(name: &str, problem: &str) -> OAuthError {
     OAuthError::invalid_request(&format!("{name} {problem}"))
 }

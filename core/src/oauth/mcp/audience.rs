@@ -4,10 +4,11 @@
 use minicbor::{Decode, Encode};
 
 use super::is_reserved_scope;
-use crate::ask::Context;
 use crate::mutants::{self, Mutant};
+use crate::request::Context;
 use crate::state::{
-    Client, CredentialKind, Member, Requirements, Revocable, Subject, Validity, View, canonical_mcp_resource, enforce,
+    Client, CollectionValue, CredentialKind, CutoffSubject, Requirements, Revocable, Validity, View,
+    canonical_mcp_resource, enforce,
 };
 use crate::time::Wall;
 
@@ -71,7 +72,7 @@ pub(in crate::oauth) fn record(
         records.extend(records_for(inherited, url).cloned());
         for (id, server) in view.mcp_servers_at(url) {
             if records_for(inherited, url).all(|record| record.server != id) {
-                let known = view.cutoffs(&Subject::of_app(user, id)).to_text();
+                let known = view.cutoffs(&CutoffSubject::of_app(user, id)).to_text();
                 let has_scopes = !server.scopes.is_empty();
                 records.push(ServerRecord { audience: hash(url), server: id.to_owned(), known, has_scopes });
             }
@@ -79,7 +80,7 @@ pub(in crate::oauth) fn record(
         if records_for(&records, url).next().is_none()
             && let Some(resource) = canonical_mcp_resource(url)
         {
-            let known = view.cutoffs(&Subject::of_app(user, &resource)).to_text();
+            let known = view.cutoffs(&CutoffSubject::of_app(user, &resource)).to_text();
             records.push(ServerRecord { audience: hash(url), server: String::new(), known, has_scopes: false });
         }
     }
@@ -134,7 +135,7 @@ impl Revocable for Target<'_> {
         let ServerAccess { user, records, issued } = self.access;
         let url = canonical_mcp_resource(self.audience);
         // No user has the empty name, so only the server's own cutoffs apply to a client's token.
-        let subjects = |server| Subject::of_app(user.unwrap_or_default(), server);
+        let subjects = |server| CutoffSubject::of_app(user.unwrap_or_default(), server);
         for ServerRecord { server, known, .. } in records_for(records, self.audience) {
             let server = url.as_ref().filter(|_| server.is_empty()).unwrap_or(server);
             require.app(server)?;

@@ -5,16 +5,16 @@ use std::sync::LazyLock;
 use minicbor::{Decode, Encode};
 
 use super::McpClient;
-use crate::ask::{Context, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
 use crate::oauth::assertion::Assertion;
 use crate::oauth::claims::OFFLINE_ACCESS;
 use crate::oauth::client::{Caller, authenticate};
 use crate::oauth::client_keys::{CLIENT_KEYS_UNAVAILABLE, is_unavailable};
-use crate::oauth::{Form, OAuthError, Presentation};
+use crate::oauth::{ClientRequest, Form, OAuthError};
+use crate::request::{Context, EarlyExit};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, DataKey, McpClientKind, McpClientOrigin, MissingData, Subject, View,
+    AppProtocol, Client, ClientAuthMethod, CutoffSubject, DataKey, McpClientKind, McpClientOrigin, MissingData, View,
     canonical_mcp_resource,
 };
 
@@ -46,10 +46,10 @@ pub(in crate::oauth) struct McpGrant {
 /// profile. Such a client still has to pass [`McpGrant::authenticate`].
 pub(in crate::oauth) fn authenticate_for_tokens<'a>(
     on: &Context<'a>,
-    presentation: &'a Presentation,
-) -> Result<Caller<'a>, Stop<OAuthError>> {
+    presentation: &'a ClientRequest,
+) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
     if on.state.has_mcp_servers() {
-        let id = presentation.form.get("client_id").map_or_else(|| presentation.names().into(), Into::into);
+        let id = presentation.form.get("client_id").map_or_else(|| presentation.client_id().into(), Into::into);
         let caller = Caller { id, client: &UNSTORED };
         if on.state.unstored_client(&caller.id).is_some() {
             return Ok(caller);
@@ -60,13 +60,13 @@ pub(in crate::oauth) fn authenticate_for_tokens<'a>(
 
 impl McpGrant {
     pub fn binding_of(server: &Client) -> [u8; 16] {
-        let hash = blake3::hash(&codec::bytes_of(&(server.created, server.creation, &server.mcp_resource)));
+        let hash = blake3::hash(&codec::to_cbor(&(server.created, server.creation, &server.mcp_resource)));
         std::array::from_fn(|at| hash.as_bytes()[at])
     }
 
     /// The server's subjects whose cutoffs end the grant. They have the places of a token's `origin`.
-    pub fn subjects<'a>(&'a self, user: &'a str) -> [Subject<'a>; 2] {
-        Subject::of_app(user, &self.server)
+    pub fn subjects<'a>(&'a self, user: &'a str) -> [CutoffSubject<'a>; 2] {
+        CutoffSubject::of_app(user, &self.server)
     }
 
     pub(super) fn origin<'a>(&'a self, client_id: &'a str) -> McpClientOrigin<'a> {
@@ -88,14 +88,19 @@ impl McpGrant {
         else {
             return Err(view.newer(DataKey::Client(self.server.clone())));
         };
-        match view.barred_mcp_server(user, resource, is_mfa).filter(|_| !mutants::on(Mutant::McpRuleUnread)) {
+        match view.denied_mcp_server(user, resource, is_mfa).filter(|_| !mutants::on(Mutant::McpRuleUnread)) {
             Some((server, _)) => Err(view.newer_use(user, server)),
             None => Ok(()),
         }
     }
 
     /// Verifies the client assertion, if the client's document required one when the grant began.
-    pub fn authenticate(&self, on: &Context<'_>, id: &str, request: &Presentation) -> Result<(), Stop<OAuthError>> {
+    pub fn authenticate(
+        &self,
+        on: &Context<'_>,
+        id: &str,
+        request: &ClientRequest,
+    ) -> Result<(), EarlyExit<OAuthError>> {
         let Some(jwks_uri) = &self.jwks_uri else { return Ok(()) };
         let client = Client {
             auth_method: ClientAuthMethod::PrivateKeyJwt,
@@ -105,7 +110,7 @@ impl McpGrant {
         let failed = || OAuthError::invalid_client("client authentication failed");
         let assertion = request.form.get("client_assertion").ok_or_else(failed)?;
         let assertion = Assertion::read(request.form.get("client_assertion_type"), Some(assertion))?;
-        let is_proven = assertion.client() == id && assertion.proves(on, &client, &request.assertion)?;
+        let is_proven = assertion.client() == id && assertion.authenticates(on, &client, &request.assertion)?;
         if !is_proven && is_unavailable(on, (&client).into()) {
             return Err(OAuthError::invalid_client(CLIENT_KEYS_UNAVAILABLE).into());
         }

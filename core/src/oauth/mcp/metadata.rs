@@ -7,12 +7,12 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
 use serde_json::{Value, json};
 
-use crate::ask::{Context, Stop, UrlSource, Work};
 use crate::codec;
 use crate::config::{MAX_MCP_CLIENT_ID_BYTES, MAX_MCP_DOCUMENT_BYTES, MAX_MCP_REDIRECT_URIS};
 use crate::mutants::{self, Mutant};
 use crate::oauth::OAuthError;
-use crate::state::text::{check_address, check_redirect_uri, is_on_this_machine};
+use crate::request::{Context, EarlyExit, UrlSource, Work};
+use crate::state::text::{check_https_url, check_redirect_uri, is_on_this_machine};
 use crate::state::{Client, ClientAuthMethod, MCP_REGISTRATION_PREFIX, McpClientKind};
 use crate::uri::{self, Components};
 
@@ -47,9 +47,12 @@ impl McpClient {
     /// # Errors
     /// The metadata is invalid, or too long for a client ID.
     pub fn register(metadata: &Value) -> Result<Value, OAuthError> {
-        let invalid_uri = |problem| OAuthError::of("invalid_redirect_uri", problem);
+        let invalid_uri = |problem| OAuthError::with_code("invalid_redirect_uri", problem);
         if !metadata.is_object() {
-            return Err(OAuthError::of("invalid_client_metadata", "the client metadata must be a JSON object"));
+            return Err(OAuthError::with_code(
+                "invalid_client_metadata",
+                "the client metadata must be a JSON object",
+            ));
         }
         let redirect_uris = redirect_uris(metadata).map_err(invalid_uri)?;
         if !redirect_uris.iter().all(|uri| is_usable(uri)) {
@@ -71,13 +74,13 @@ impl McpClient {
     }
 
     fn id(&self) -> String {
-        format!("{MCP_REGISTRATION_PREFIX}{}", URL_SAFE_NO_PAD.encode(codec::bytes_of(self)))
+        format!("{MCP_REGISTRATION_PREFIX}{}", URL_SAFE_NO_PAD.encode(codec::to_cbor(self)))
     }
 
     /// The metadata in a client ID. `None` unless [`McpClient::register`] returns exactly this ID for it.
     pub fn from_id(id: &str) -> Option<McpClient> {
         let encoded = id.strip_prefix(MCP_REGISTRATION_PREFIX).filter(|_| id.len() <= MAX_MCP_CLIENT_ID_BYTES)?;
-        let client: McpClient = codec::value_of(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()?;
+        let client: McpClient = codec::from_cbor(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()?;
         let metadata = json!({ "client_name": client.name, "redirect_uris": client.redirect_uris });
         (McpClient::register(&metadata).ok()?["client_id"] == id).then_some(client)
     }
@@ -109,7 +112,7 @@ impl McpClient {
         kind: McpClientKind,
         id: &str,
         fits: impl Fn(&McpClient) -> bool,
-    ) -> Result<McpClient, Stop<&'static str>> {
+    ) -> Result<McpClient, EarlyExit<&'static str>> {
         if kind == McpClientKind::Registration {
             return Ok(McpClient::from_id(id).ok_or("client_id does not match a registered client")?);
         }
@@ -117,12 +120,12 @@ impl McpClient {
             return Err("the URL in client_id must have a path, and no username, fragment or dot segment".into());
         }
         let fetch = |max_age| Work::Fetch { address: id.to_owned(), max_age, source: UrlSource::SelfRegistered };
-        let Some((text, is_fresh)) = on.known.fetched(id) else { return Err(Stop::Work(fetch(DOCUMENT_TTL))) };
+        let Some((text, is_fresh)) = on.known.fetched(id) else { return Err(EarlyExit::Work(fetch(DOCUMENT_TTL))) };
         let text = text.ok_or("cannot fetch the client metadata document: the node's log shows the cause");
         match text.and_then(|text| McpClient::from_document(id, text)) {
             Ok(client) if is_fresh || fits(&client) => Ok(client),
             Err(problem) if is_fresh => Err(problem.into()),
-            Ok(_) | Err(_) => Err(Stop::Work(fetch(RETRY_AFTER))),
+            Ok(_) | Err(_) => Err(EarlyExit::Work(fetch(RETRY_AFTER))),
         }
     }
 
@@ -145,8 +148,8 @@ const UNUSABLE_URI: &str =
 
 fn is_document_url(url: &str) -> bool {
     let is_dots = |segment: &str| matches!(segment.to_ascii_lowercase().replace("%2e", ".").as_str(), "." | "..");
-    let has_path = Components::of(url).is_some_and(|url| url.path.len() > 1 && !url.path.split('/').any(is_dots));
-    has_path && !url.contains('#') && check_address("client_id", url).is_ok() && uri::normalized(url).is_some()
+    let has_path = Components::parse(url).is_some_and(|url| url.path.len() > 1 && !url.path.split('/').any(is_dots));
+    has_path && !url.contains('#') && check_https_url("client_id", url).is_ok() && uri::normalized(url).is_some()
 }
 
 fn redirect_uris(metadata: &Value) -> Result<Vec<String>, &'static str> {
@@ -157,7 +160,7 @@ fn redirect_uris(metadata: &Value) -> Result<Vec<String>, &'static str> {
 
 /// Plain HTTP is allowed only on the user's own machine.
 fn is_usable(uri: &str) -> bool {
-    let is_https = Components::of(uri).is_some_and(|uri| uri.default_port() == Some(443));
+    let is_https = Components::parse(uri).is_some_and(|uri| uri.default_port() == Some(443));
     check_redirect_uri("redirect_uris", uri, false).is_ok() && (is_https || is_on_this_machine(uri))
 }
 
@@ -179,7 +182,7 @@ fn name(metadata: &Value, default: &str) -> String {
 fn jwks_uri(document: &Value) -> Result<Option<String>, &'static str> {
     let method = &document["token_endpoint_auth_method"];
     let is_valid = |url: &&str| {
-        url.starts_with("https://") && url.len() <= MAX_JWKS_URI_BYTES && check_address("jwks_uri", url).is_ok()
+        url.starts_with("https://") && url.len() <= MAX_JWKS_URI_BYTES && check_https_url("jwks_uri", url).is_ok()
     };
     match (method.as_str().and_then(ClientAuthMethod::parse), document["jwks_uri"].as_str().filter(is_valid)) {
         _ if !document["client_secret"].is_null() => Err("a client metadata document must not contain a secret"),

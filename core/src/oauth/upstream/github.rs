@@ -4,10 +4,10 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use super::{Metadata, asked, read_as};
-use crate::ask::{Context, Stop};
+use super::{Metadata, bearer_request, fetch};
 use crate::config::{MAX_GITHUB_PAGES, Upstream};
 use crate::login::UpstreamFault;
+use crate::request::{Context, EarlyExit};
 
 /// The scope that grants access to the user's email addresses.
 pub(super) const EMAIL_SCOPE: &str = "user:email";
@@ -64,7 +64,7 @@ pub(super) fn claims(
     on: &Context<'_>,
     upstream: &Upstream,
     access_token: &str,
-) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
+) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
     let api = Api { on, url: api_url(&upstream.base_url), access_token };
     let user: User = api.get("/user")?;
     let scopes = metadata(upstream).scopes(upstream);
@@ -101,14 +101,14 @@ pub(super) fn api_url(base_url: &str) -> String {
 }
 
 impl Api<'_> {
-    fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Stop<UpstreamFault>> {
-        let text = asked(self.on, read_as(self.access_token, &format!("{}{path}", self.url)))?;
+    fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, EarlyExit<UpstreamFault>> {
+        let text = fetch(self.on, bearer_request(self.access_token, &format!("{}{path}", self.url)))?;
         let malformed = UpstreamFault::Untrue("the GitHub API response is malformed or incomplete");
         serde_json::from_str(text).map_err(|_| malformed.into())
     }
 
     /// Reads all pages of a list. Pages are requested by number, so the token never goes to a URL from a response.
-    fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, Stop<UpstreamFault>> {
+    fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, EarlyExit<UpstreamFault>> {
         let mut all = Vec::new();
         for page in 1..=MAX_GITHUB_PAGES {
             let items: Vec<T> = self.get(&format!("{path}?per_page={PAGE_SIZE}&page={page}"))?;

@@ -1,17 +1,17 @@
-//! ID tokens of another provider (OpenID Connect Core, section 3.1.3.7).
+//! Validates an upstream provider's ID tokens (OpenID Connect Core, section 3.1.3.7).
 
 use serde_json::{Map, Value};
 
-use super::{LEEWAY_S, asked};
-use crate::ask::{Call, Context, Stop, Work};
+use super::{LEEWAY_S, fetch};
 use crate::config::Upstream;
 use crate::login::UpstreamFault;
 use crate::oauth::jose::Jws;
 use crate::oauth::near_miss::{NearMiss, explained};
+use crate::request::{Context, EarlyExit, UpstreamRequest, Work};
 
-/// The `iat` of an ID token may be this old.
+/// The maximum age of an ID token's `iat` claim.
 const MAX_AGE_S: u64 = 600;
-/// The most characters of a subject identifier (OpenID Connect Core, section 2).
+/// The maximum length of a subject identifier (OpenID Connect Core, section 2).
 pub(super) const MAX_SUBJECT_CHARS: usize = 255;
 
 /// What an ID token is checked against.
@@ -27,14 +27,14 @@ pub(super) fn claims(
     on: &Context<'_>,
     token: &str,
     expected: &ExpectedClaims<'_>,
-) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
+) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
     let unsigned = UpstreamFault::Untrue("the ID token is not a JWT signed with a supported algorithm");
     let token = Jws::read(token).ok_or(unsigned)?;
     if !is_signed_by_provider(on, &token, expected.keys)? {
         return Err(UpstreamFault::Untrue("the ID token is not signed with one of the provider's keys").into());
     }
-    match flaw(&token, expected, on.now.wall.seconds()) {
-        Some(flaw) => Err(UpstreamFault::Untrue(flaw).into()),
+    match claims_error(&token, expected, on.now.wall.seconds()) {
+        Some(error) => Err(UpstreamFault::Untrue(error).into()),
         None => Ok(token.claims),
     }
 }
@@ -44,32 +44,34 @@ pub(super) fn is_signed_by_provider(
     on: &Context<'_>,
     token: &Jws<'_>,
     keys: &str,
-) -> Result<bool, Stop<UpstreamFault>> {
-    let published = asked(on, Call::read(keys))?;
-    let fits = serde_json::from_str::<Value>(published).is_ok_and(|keys| token.is_signed_by_one_of(on, &keys));
+) -> Result<bool, EarlyExit<UpstreamFault>> {
+    let published = fetch(on, UpstreamRequest::read(keys))?;
+    let is_verified = serde_json::from_str::<Value>(published).is_ok_and(|keys| token.is_signed_by_one_of(on, &keys));
     match on.known.called(keys) {
-        _ if fits => Ok(true),
-        Some((_, false)) => Err(Stop::Work(Work::Call(Call { anew: true, ..Call::read(keys) }))),
+        _ if is_verified => Ok(true),
+        Some((_, false)) => {
+            Err(EarlyExit::Work(Work::Call(UpstreamRequest { anew: true, ..UpstreamRequest::read(keys) })))
+        }
         _ => Ok(false),
     }
 }
 
-/// What is wrong with the claims.
-fn flaw(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'static str> {
-    let us = expected.upstream.client_id.as_str();
+/// Describes the first invalid claim, if any.
+fn claims_error(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'static str> {
+    let client_id = expected.upstream.client_id.as_str();
     let (is_for_us, is_for_others) = match token.claims.get("aud") {
-        Some(Value::String(one)) => (one == us, false),
-        Some(Value::Array(all)) => (all.iter().any(|one| one == us), all.len() > 1),
+        Some(Value::String(one)) => (one == client_id, false),
+        Some(Value::Array(all)) => (all.iter().any(|one| one == client_id), all.len() > 1),
         _ => (false, false),
     };
     let is_party = match token.claims.get("azp") {
-        Some(party) => party == us,
+        Some(party) => party == client_id,
         None => !is_for_others,
     };
-    let is_named = token.text("sub").is_some_and(|sub| !sub.is_empty() && sub.len() <= MAX_SUBJECT_CHARS);
-    let lasts = token.date("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
-    let made = token.date("iat").flatten();
-    let is_new = made.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
+    let has_subject = token.text("sub").is_some_and(|sub| !sub.is_empty() && sub.len() <= MAX_SUBJECT_CHARS);
+    let is_unexpired = token.date("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
+    let issued_at = token.date("iat").flatten();
+    let is_new = issued_at.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
     let has_nonce = match token.claims.get("nonce") {
         None | Some(Value::Null) => expected.upstream.allows_missing_nonce,
         Some(nonce) => nonce == expected.nonce,
@@ -81,10 +83,10 @@ fn flaw(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'
             explained!("the ID token has the wrong issuer", near_miss),
         ),
         (is_for_us && is_party, "the ID token was issued to another client"),
-        (is_named, "the ID token's sub claim is missing or invalid"),
-        (lasts, "the ID token has expired"),
+        (has_subject, "the ID token's sub claim is missing or invalid"),
+        (is_unexpired, "the ID token has expired"),
         (is_new, "the ID token's iat claim is missing, too old or in the future"),
         (has_nonce, "the ID token's nonce does not match this sign-in"),
     ];
-    checks.into_iter().find(|(holds, _)| !holds).map(|(_, flaw)| flaw)
+    checks.into_iter().find(|(passed, _)| !passed).map(|(_, error)| error)
 }

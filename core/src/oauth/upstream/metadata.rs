@@ -2,11 +2,11 @@
 
 use serde::Deserialize;
 
-use super::{asked, github};
-use crate::ask::{Call, Context, Stop};
+use super::{fetch, github};
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::UpstreamFault;
 use crate::oauth::near_miss::{NearMiss, explained};
+use crate::request::{Context, EarlyExit, UpstreamRequest};
 
 /// Google and the values of `prompt` that it supports. It refuses all others, `login` too, and its metadata do not list them.
 const GOOGLE: (&str, [&str; 3]) = ("https://accounts.google.com", ["none", "consent", "select_account"]);
@@ -33,20 +33,24 @@ pub(super) struct Metadata {
 impl Metadata {
     /// The metadata of a provider, cached as long as the provider allows. An expired copy is not used, so that users
     /// are not sent to a provider that is down.
-    pub fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
+    pub fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, EarlyExit<UpstreamFault>> {
         Metadata::load(on, upstream, false)
     }
 
     /// The metadata with which to complete a sign-in, even if they cannot be refreshed.
-    pub fn last_known(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
+    pub fn last_known(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, EarlyExit<UpstreamFault>> {
         Metadata::load(on, upstream, true)
     }
 
-    fn load(on: &Context<'_>, upstream: &Upstream, accepts_stale: bool) -> Result<Metadata, Stop<UpstreamFault>> {
-        let call = || Call { accepts_stale, ..Call::read(Metadata::discovery_url(upstream)) };
+    fn load(
+        on: &Context<'_>,
+        upstream: &Upstream,
+        accepts_stale: bool,
+    ) -> Result<Metadata, EarlyExit<UpstreamFault>> {
+        let call = || UpstreamRequest { accepts_stale, ..UpstreamRequest::read(Metadata::discovery_url(upstream)) };
         match Metadata::configured(upstream) {
             Some(metadata) => Ok(metadata),
-            None => Ok(Metadata::parse(upstream, asked(on, call())?)?),
+            None => Ok(Metadata::parse(upstream, fetch(on, call())?)?),
         }
     }
 
@@ -98,7 +102,7 @@ impl Metadata {
     }
 
     /// Whether the provider supports this value of `prompt`.
-    pub fn takes_prompt(&self, prompt: &str) -> bool {
+    pub fn supports_prompt(&self, prompt: &str) -> bool {
         match &self.prompt_values_supported {
             Some(values) => values.iter().any(|value| value == prompt),
             None => self.issuer != GOOGLE.0 || GOOGLE.1.contains(&prompt),

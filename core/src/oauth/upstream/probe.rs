@@ -2,12 +2,12 @@
 
 use serde_json::{Map, Value};
 
-use super::come_back::redemption;
+use super::callback::token_request;
 use super::{Metadata, github};
-use crate::ask::Call;
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::login::UpstreamFault;
 use crate::oauth::jose;
+use crate::request::UpstreamRequest;
 use crate::state::View;
 
 /// An authorization code that no provider has issued. It also has the form of a PKCE verifier.
@@ -23,7 +23,7 @@ pub type ProbeResponse = Result<(u16, String), String>;
 /// What a test of a provider does next.
 pub enum ProbeStep {
     /// Send this request, and append its response to the earlier ones.
-    Send(Call),
+    Send(UpstreamRequest),
     /// The test passed, with these findings.
     Passed(Vec<String>),
     /// The test failed for this reason. No response body is quoted, because it could repeat the client secret.
@@ -50,7 +50,7 @@ impl<'a> Probe<'a> {
         Ok(vec![finding.to_owned(), self.check_credentials(&metadata)?.to_owned()])
     }
 
-    fn send(&mut self, call: Call) -> Result<(u16, &'a str), ProbeStep> {
+    fn send(&mut self, call: UpstreamRequest) -> Result<(u16, &'a str), ProbeStep> {
         match self.responses.next() {
             None => Err(ProbeStep::Send(call)),
             Some(Ok((status, body))) => Ok((*status, body.trim_start_matches('\u{feff}'))),
@@ -61,7 +61,7 @@ impl<'a> Probe<'a> {
     }
 
     fn document(&mut self, url: &str) -> Result<&'a str, ProbeStep> {
-        match self.send(Call::read(url))? {
+        match self.send(UpstreamRequest::read(url))? {
             (200..300, body) => Ok(body),
             (status, _) => Err(unexpected_status(url, status)),
         }
@@ -87,7 +87,7 @@ impl<'a> Probe<'a> {
             UpstreamProtocol::OpenId | UpstreamProtocol::OAuth2 => self.upstream.userinfo_endpoint.clone(),
         };
         // The request has no access token, so a rejection shows that the endpoint exists.
-        match self.send(Call::read(&url))? {
+        match self.send(UpstreamRequest::read(&url))? {
             (status @ (404 | 500..), _) => Err(unexpected_status(&url, status)),
             _ => Ok(metadata),
         }
@@ -96,7 +96,7 @@ impl<'a> Probe<'a> {
     /// Redeems a code that does not exist. Most providers authenticate the client before they look at the code.
     fn check_credentials(&mut self, metadata: &Metadata) -> Result<&'static str, ProbeStep> {
         let (status, body) =
-            self.send(redemption(self.state, self.upstream, metadata, UNKNOWN_CODE, UNKNOWN_CODE))?;
+            self.send(token_request(self.state, self.upstream, metadata, UNKNOWN_CODE, UNKNOWN_CODE))?;
         let fields: Map<String, Value> =
             serde_json::from_str(body).or_else(|_| serde_urlencoded::from_str(body)).unwrap_or_default();
         let error = fields.get("error").and_then(Value::as_str).unwrap_or_default();

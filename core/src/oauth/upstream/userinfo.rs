@@ -3,10 +3,10 @@
 use serde_json::{Map, Value};
 
 use super::id_token::{ExpectedClaims, is_signed_by_provider};
-use super::{asked, object, read_as};
-use crate::ask::{Context, Stop};
+use super::{bearer_request, fetch, parse_object};
 use crate::login::UpstreamFault;
 use crate::oauth::jose::Jws;
+use crate::request::{Context, EarlyExit};
 
 /// Adds the userinfo claims to those of the ID token, which may be short. Userinfo takes precedence.
 pub(super) fn merge(
@@ -15,9 +15,9 @@ pub(super) fn merge(
     endpoint: &str,
     access_token: &str,
     expected: &ExpectedClaims<'_>,
-) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
-    let text = asked(on, read_as(access_token, endpoint))?.trim();
-    let userinfo = if text.starts_with('{') { object(text)? } else { verify(on, text, expected)? };
+) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
+    let text = fetch(on, bearer_request(access_token, endpoint))?.trim();
+    let userinfo = if text.starts_with('{') { parse_object(text)? } else { verify(on, text, expected)? };
     if userinfo.get("sub") != claims.get("sub") {
         return Err(UpstreamFault::Untrue("the userinfo subject does not match the ID token").into());
     }
@@ -37,7 +37,7 @@ fn verify(
     on: &Context<'_>,
     text: &str,
     expected: &ExpectedClaims<'_>,
-) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
+) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
     let invalid = UpstreamFault::Untrue("the userinfo response is neither JSON nor a JWT signed for this client");
     let jws = Jws::read(text).ok_or(invalid)?;
     let client_id = expected.upstream.client_id.as_str();

@@ -5,12 +5,12 @@ use serde_json::{Value as Json, json};
 use super::values::Fields;
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
-    Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, Consent, Credential, EmailChange,
-    Enrolments, Exposure, FactorResets, FormerSubjects, GeneralSection, Group, Guard, ImportMarker, ImportedPassword,
-    ImportedSecret, InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, OffboardingRecord,
-    OffboardingSchedule, Origin, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes, RoleGroups,
-    SamlCertificate, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner,
-    SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
+    Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, CollectionInfo, CollectionValue,
+    Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects, GeneralSection, Group,
+    Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, McpServerMark, Membership, Namespace,
+    ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes,
+    RoleGroups, SamlCertificate, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub,
+    SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UsersFileMarker, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -33,7 +33,7 @@ const INTERNAL: &[Collection] = &[
     InvitationUse::COLLECTION,
     McpServerMark::COLLECTION,
     OffboardingRecord::COLLECTION,
-    Origin::COLLECTION,
+    UsersFileMarker::COLLECTION,
     PasskeyHandle::COLLECTION,
     SentInvitation::COLLECTION,
     SharedSecrets::COLLECTION,
@@ -59,14 +59,14 @@ pub(super) fn user_of<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
         AppDenial::COLLECTION => value()?.read::<AppDenial>()?.user.as_str(),
         UpstreamIdentity::COLLECTION => value()?.read::<UpstreamIdentity>()?.user.as_str(),
         ApiToken::COLLECTION | status::API_TOKENS => view.get::<ApiToken>(id)?.owner.user.as_str(),
-        other => matches!(Kind::of(other)?.guard, Guard::Account).then_some(id)?,
+        other => matches!(CollectionInfo::of(other)?.guard, Guard::Account).then_some(id)?,
     })
 }
 
 /// The fields of a cell in this state. `None` if it has none.
 pub(super) fn describe(view: &View, cell: &CellId) -> Option<Fields> {
     let id = &*cell.id;
-    let flag = |object, name| Fields::of(object, id).public(name, json!(view.is_denied(cell.collection, id)));
+    let flag = |object, name| Fields::new(object, id).public(name, json!(view.is_denied(cell.collection, id)));
     // These have a value even without a cell, or take it from several concurrent ones.
     Some(match cell.collection {
         internal if INTERNAL.contains(&internal) => return None,
@@ -75,36 +75,37 @@ pub(super) fn describe(view: &View, cell: &CellId) -> Option<Fields> {
         status::INVITATIONS => flag(UserInvitation::NAME, "revoked"),
         status::KEYS => flag("signing_keys", "revoked"),
         status::SAML_CERTIFICATES => flag(SamlCertificate::NAME, "compromised"),
-        ClusterPolicies::COLLECTION => Fields::of(ClusterPolicies::NAME, "").all(json!(view.cluster_policies())),
-        RoleGroups::COLLECTION => Fields::of(RoleGroups::NAME, "")
+        ClusterPolicies::COLLECTION => Fields::new(ClusterPolicies::NAME, "").all(json!(view.cluster_policies())),
+        RoleGroups::COLLECTION => Fields::new(RoleGroups::NAME, "")
             .all(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
-        StoredSection::COLLECTION if id == GeneralSection::Audit.name() => Fields::of(StoredSection::NAME, id)
+        StoredSection::COLLECTION if id == GeneralSection::Audit.name() => Fields::new(StoredSection::NAME, id)
             .public("retention_days", json!(view.audit_retention().as_secs() / 86_400)),
-        Profile::COLLECTION => Fields::of(Profile::NAME, id).all(json!(view.user(id)?.profile)),
-        Sub::COLLECTION => Fields::of(Profile::NAME, id).public("sub", json!(view.get::<Sub>(id)?.to_string())),
+        Profile::COLLECTION => Fields::new(Profile::NAME, id).all(json!(view.user(id)?.profile)),
+        Sub::COLLECTION => Fields::new(Profile::NAME, id).public("sub", json!(view.get::<Sub>(id)?.to_string())),
         OffboardingSchedule::COLLECTION => {
-            Fields::of(Profile::NAME, id).public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds()))
+            Fields::new(Profile::NAME, id).public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds()))
         }
         Alias::COLLECTION => current_name(view, id)?,
         collection => {
             let value = view.value(collection, id)?;
-            let listed =
-                of_user(view, cell, value).or_else(|| of_app(cell, value)).or_else(|| of_cluster(cell, value));
-            listed.unwrap_or_else(|| Fields::of(collection.name(), id).secret("value", value.raw()))
+            let listed = user_fields(view, cell, value)
+                .or_else(|| app_fields(cell, value))
+                .or_else(|| cluster_fields(cell, value));
+            listed.unwrap_or_else(|| Fields::new(collection.name(), id).secret("value", value.raw()))
         }
     })
 }
 
 fn current_name(view: &View, alias: &str) -> Option<Fields> {
     if let Some((key, _)) = Namespace::Users.parse(alias) {
-        return view.user(key).map(|_| Fields::of(Profile::NAME, key).public(NAMES[0], json!(view.user_name(key))));
+        return view.user(key).map(|_| Fields::new(Profile::NAME, key).public(NAMES[0], json!(view.user_name(key))));
     }
     let (key, _) = Namespace::Groups.parse(alias)?;
-    view.get::<Group>(key).map(|_| Fields::of(Group::NAME, key).public(NAMES[1], json!(view.group_name(key))))
+    view.get::<Group>(key).map(|_| Fields::new(Group::NAME, key).public(NAMES[1], json!(view.group_name(key))))
 }
 
-fn of_user(view: &View, cell: &CellId, value: &Value) -> Option<Fields> {
-    let user = Fields::of(Profile::NAME, user_of(view, cell)?);
+fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<Fields> {
+    let user = Fields::new(Profile::NAME, user_of(view, cell)?);
     let second_part = cell.id.split_once(SEPARATOR).map(|(_, part)| part);
     Some(match cell.collection {
         Credential::COLLECTION if value.read::<Credential>()?.is_in_directory() => user,
@@ -133,8 +134,8 @@ fn of_user(view: &View, cell: &CellId, value: &Value) -> Option<Fields> {
     })
 }
 
-fn of_app(cell: &CellId, value: &Value) -> Option<Fields> {
-    let app = Fields::of(Client::NAME, &cell.id);
+fn app_fields(cell: &CellId, value: &Value) -> Option<Fields> {
+    let app = Fields::new(Client::NAME, &cell.id);
     Some(match cell.collection {
         Client::COLLECTION => app.all(json!(value.read::<Client>()?)),
         AppRule::COLLECTION => app.all(json!(value.read::<AppRule>()?)),
@@ -148,8 +149,8 @@ fn of_app(cell: &CellId, value: &Value) -> Option<Fields> {
     })
 }
 
-fn of_cluster(cell: &CellId, value: &Value) -> Option<Fields> {
-    let object = Fields::of(cell.collection.name(), &cell.id);
+fn cluster_fields(cell: &CellId, value: &Value) -> Option<Fields> {
+    let object = Fields::new(cell.collection.name(), &cell.id);
     Some(match cell.collection {
         // A group without fields would otherwise leave no trace in the entry of an import.
         Group::COLLECTION => object.public("name", json!(&*cell.id)).all(json!(value.read::<Group>()?)),
@@ -169,17 +170,17 @@ fn of_cluster(cell: &CellId, value: &Value) -> Option<Fields> {
         SamlCertificate::COLLECTION => {
             object.public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
         }
-        StoredSection::COLLECTION => of_section(object, value.read()?),
+        StoredSection::COLLECTION => section_fields(object, value.read()?),
         SiteLogo::COLLECTION => {
             let field = if &*cell.id == SiteLogo::DARK_ID { "dark_logo" } else { "logo" };
-            Fields::of(StoredSection::NAME, SiteLogo::ID).secret(field, value.raw())
+            Fields::new(StoredSection::NAME, SiteLogo::ID).secret(field, value.raw())
         }
         Ownership::COLLECTION => {
             let (kind, key, configuration) = Ownership::parse(&cell.id)?;
-            Fields::of(collection_of(kind), key).public("managed_by", json!(configuration))
+            Fields::new(collection_of(kind), key).public("managed_by", json!(configuration))
         }
         // The admin API returns the members of a plain collection in full.
-        other => object.all((Kind::of(other).filter(|kind| !kind.is_secret)?.plain?.render)(value)),
+        other => object.all((CollectionInfo::of(other).filter(|kind| !kind.is_secret)?.plain?.render)(value)),
     })
 }
 
@@ -193,7 +194,7 @@ fn collection_of(kind: ObjectKind) -> &'static str {
     }
 }
 
-fn of_section(object: Fields, section: &StoredSection) -> Fields {
+fn section_fields(object: Fields, section: &StoredSection) -> Fields {
     if section.is_removed {
         return object;
     }

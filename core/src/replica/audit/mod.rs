@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 
 use self::split::Splitter;
 use super::Replica;
-use super::ask::OpenQuestion;
-use super::trail::{UserSync, name_of};
-use crate::ask::{Actor, Change};
+use super::implicit_audit::{UserSync, cell_name};
+use super::requests::OpenQuestion;
+use crate::request::{Actor, Change};
 use crate::state::{Capability, CellId, EntryKind, SessionClients, View};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
@@ -30,24 +30,24 @@ pub(super) struct AuditDraft {
 
 impl Replica {
     /// Begins the entry for a request.
-    pub(super) fn draft_audit(&self, asked: &OpenQuestion, changes: &[Change]) -> AuditDraft {
-        let (before, question) = (self.journal.head(), &asked.question);
+    pub(super) fn draft_audit(&self, pending: &OpenQuestion, changes: &[Change]) -> AuditDraft {
+        let (before, question) = (self.journal.head(), &pending.question);
         let (mut action, mut cells) = (question.name(), changes.iter().filter_map(Change::cell).peekable());
         let mut entry = AuditEntry {
-            actor: asked.actor.to_string(),
+            actor: pending.actor.to_string(),
             subject: question.subject(),
             new: cells.peek().is_some_and(|first| before.value(first.collection, &first.id).is_none()),
-            entries: cells.take(MAX_ENTRIES).map(name_of).collect(),
+            entries: cells.take(MAX_ENTRIES).map(cell_name).collect(),
             details: question.details(before),
-            address: asked.actor.address().map(str::to_owned).or_else(|| question.client_address()),
+            address: pending.actor.address().map(str::to_owned).or_else(|| question.client_address()),
             ..AuditEntry::default()
         };
-        if let Some(sync) = UserSync::of(action, changes, before) {
+        if let Some(sync) = UserSync::from_changes(action, changes, before) {
             (action, entry.new, entry.details) = (sync.action, sync.is_new, sync.details);
             entry.subject = sync.user.unwrap_or(entry.subject);
         }
         entry.action = action.into();
-        entry.identify_users(before, asked.actor.user());
+        entry.identify_users(before, pending.actor.user());
         if entry.users.is_empty()
             && let Some(user) = changes.iter().find_map(session_user)
         {
@@ -79,7 +79,7 @@ impl Replica {
         let (AuditDraft { mut entry, cells, before, earliest, .. }, after) = (draft, self.journal.head());
         let Some(before) = before else {
             cells.iter().filter_map(|cell| fields::user_of(after, cell)).for_each(|user| entry.add_user(after, user));
-            return self.journal.trail(&entry, self.clock.wall());
+            return self.journal.append_audit(&entry, self.clock.wall());
         };
         let own = after.identity.node;
         entry.origin = Some(own.to_string());
@@ -104,7 +104,7 @@ impl Replica {
         for (remaining, mut part) in (0..parts.len() as u64).rev().zip(parts) {
             let at = Wall(last.0.saturating_sub(remaining).max(first.0));
             part.entry_id = Some(self.journal.new_audit_id(at));
-            self.journal.trail(&part, at);
+            self.journal.append_audit(&part, at);
         }
     }
 }

@@ -3,8 +3,8 @@
 use crate::config::Registration;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    CellId, Collection, Consent, Exposure, ImportedPassword, ImportedSecret, Member, SubjectSalt, UpstreamIdentity,
-    View, status,
+    CellId, Collection, CollectionValue, Consent, Exposure, ImportedPassword, ImportedSecret, SubjectSalt,
+    UpstreamIdentity, View, status,
 };
 use crate::wire::audit::AuditEntry;
 

@@ -24,7 +24,7 @@ enum FieldValue {
 }
 
 impl Fields {
-    pub(super) fn of(collection: &str, id: &str) -> Fields {
+    pub(super) fn new(collection: &str, id: &str) -> Fields {
         let object = if id.is_empty() { collection.to_owned() } else { format!("{collection}/{id}") };
         Fields { object: object.replace(char::is_control, " in "), values: BTreeMap::new() }
     }

@@ -35,7 +35,7 @@ impl Absence {
 
     /// Returns true if this node has all the data of a peer that was not absent, or of a majority of the members.
     /// Peers with an unconfirmed database count for neither.
-    pub fn is_made_up(gossip: &Gossip) -> bool {
+    pub fn has_caught_up(gossip: &Gossip) -> bool {
         let peers = || gossip.peers.values();
         let synchronized = 1 + peers().filter(|peer| Peer::has_synchronized(peer)).count();
         peers().any(|peer| peer.has_confirmed(Tick(0))) || synchronized * 2 > peers().len() + 1

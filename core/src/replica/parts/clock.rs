@@ -15,7 +15,7 @@ pub struct Clock {
     /// The clock reading of the current event. Everything in one event happens at this instant.
     now: Now,
     /// When this incarnation began.
-    woke: Tick,
+    started_at: Tick,
     hybrid: HybridClock,
     /// The last reading at which the clock was not in doubt. At boot, it has the time of the last write.
     trusted: Now,
@@ -34,14 +34,14 @@ pub struct Clock {
     is_tied: bool,
     /// True from the operator's confirmation until the next review.
     is_accepted: bool,
-    doubts: Doubts,
+    doubts: ClockDoubts,
     /// True if a peer confirmed the clock since boot, or no peer answered. Peers that are met later change nothing.
-    vouched: bool,
+    allows_writes: bool,
 }
 
 /// The reasons to doubt the wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Doubts {
+pub struct ClockDoubts {
     /// The wall clock moved against the monotonic clock by more than `max_clock_drift`.
     pub jumped: bool,
     /// The clock has lost a vote by signed refusals.
@@ -61,7 +61,7 @@ pub struct Correction {
 }
 
 /// The members that agree and disagree with this node's clock.
-struct Tally {
+struct ClockTally {
     /// This node, and the peers that may agree with it.
     agreeing: usize,
     /// The largest group of peers that disagree with this node, but agree with each other.
@@ -70,17 +70,17 @@ struct Tally {
     proven_opposing: usize,
 }
 
-impl Tally {
-    fn of(gossip: &Gossip, budget: Duration) -> Tally {
+impl ClockTally {
+    fn count(gossip: &Gossip, max_drift: Duration) -> ClockTally {
         let votes = || gossip.peers.values().filter_map(Peer::clock_vote);
         let largest_group = |counts: fn(&ClockVote) -> bool| {
             let group = |lowest: ClockVote| {
-                let offsets = lowest.offset_ms..=lowest.offset_ms.saturating_add(budget.as_millis() as i64);
+                let offsets = lowest.offset_ms..=lowest.offset_ms.saturating_add(max_drift.as_millis() as i64);
                 votes().filter(|vote| counts(vote) && offsets.contains(&vote.offset_ms)).count()
             };
             votes().map(group).max().unwrap_or(0)
         };
-        Tally {
+        ClockTally {
             agreeing: 1 + gossip.peers.values().filter(|peer| peer.is_reachable() && !peer.refuses_clock()).count(),
             opposing: largest_group(|_| true),
             proven_opposing: largest_group(|vote| vote.is_proven),
@@ -93,7 +93,7 @@ impl Clock {
     pub fn new(now: Now, stamped: Hlc, meta: &Meta) -> Clock {
         Clock {
             now,
-            woke: now.tick,
+            started_at: now.tick,
             hybrid: HybridClock::new(meta.clock.max(stamped)),
             trusted: Now { wall: meta.active_at.unwrap_or(stamped.wall()), ..now },
             may_have_been_slow: meta.is_clock_unverified,
@@ -103,8 +103,8 @@ impl Clock {
             is_proven: false,
             is_tied: false,
             is_accepted: false,
-            doubts: Doubts::default(),
-            vouched: false,
+            doubts: ClockDoubts::default(),
+            allows_writes: false,
         }
     }
 
@@ -124,14 +124,14 @@ impl Clock {
     }
 
     /// When this incarnation began.
-    pub fn woke(&self) -> Tick {
-        self.woke
+    pub fn started_at(&self) -> Tick {
+        self.started_at
     }
 
     /// Takes the clock reading of a new event. Returns true if the wall clock has jumped since the previous one.
-    pub fn pass(&mut self, now: Now, budget: Duration) -> bool {
+    pub fn advance(&mut self, now: Now, max_drift: Duration) -> bool {
         let expected = self.now.wall.after(now.tick.since(self.now.tick));
-        let jumps = now.wall.distance(expected) > budget
+        let jumps = now.wall.distance(expected) > max_drift
             && !(mutants::on(Mutant::ClockStepBackUndetected) && now.wall < expected);
         if jumps {
             (self.doubts.jumped, self.is_proven) = (true, false);
@@ -144,13 +144,13 @@ impl Clock {
     }
 
     /// The reasons to doubt the wall clock now.
-    pub fn doubts(&self) -> Doubts {
+    pub fn doubts(&self) -> ClockDoubts {
         self.doubts
     }
 
     /// Returns true if there is any doubt about the clock.
     pub fn is_doubtful(&self) -> bool {
-        self.doubts != Doubts::default()
+        self.doubts != ClockDoubts::default()
     }
 
     /// A timestamp for a change of this event.
@@ -169,26 +169,27 @@ impl Clock {
     }
 
     /// Makes the hybrid clock continue after this timestamp, even if it was ahead of it.
-    pub fn go_on_after(&mut self, stamp: Hlc) {
+    pub fn reset_to(&mut self, stamp: Hlc) {
         self.hybrid = HybridClock::new(stamp);
     }
 
     /// Accepts the clock as right, because the operator says so.
     pub fn accept(&mut self) {
         self.was_set_back |= self.doubts.behind;
-        (self.doubts, self.vouched, self.is_proven, self.is_accepted) = (Doubts::default(), true, true, true);
+        (self.doubts, self.allows_writes, self.is_proven, self.is_accepted) =
+            (ClockDoubts::default(), true, true, true);
     }
 
     /// Returns true if changes may be written under this clock: some peer has accepted it since boot, or no peer can be reached.
-    pub fn is_vouched(&self, gossip: &Gossip) -> bool {
+    pub fn allows_writes(&self, gossip: &Gossip) -> bool {
         let peers = || gossip.peers.values();
-        self.vouched || peers().any(Peer::confirms_clock) || !peers().any(Peer::is_reachable)
+        self.allows_writes || peers().any(Peer::confirms_clock) || !peers().any(Peer::is_reachable)
     }
 
-    /// Updates the doubts about the clock, except for [`Doubts::deleted_early`].
-    pub fn review(&mut self, gossip: &Gossip, budget: Duration) {
-        self.vouched = self.is_vouched(gossip);
-        let (members, tally, now) = (gossip.peers.len() + 1, Tally::of(gossip, budget), self.now);
+    /// Updates the doubts about the clock, except for [`ClockDoubts::deleted_early`].
+    pub fn review(&mut self, gossip: &Gossip, max_drift: Duration) {
+        self.allows_writes = self.allows_writes(gossip);
+        let (members, tally, now) = (gossip.peers.len() + 1, ClockTally::count(gossip, max_drift), self.now);
         let has_majority = members > 1 && is_confirmed(gossip);
         if tally.opposing > 0 {
             self.undisputed_since = now.tick;
@@ -205,17 +206,17 @@ impl Clock {
             now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME && !mutants::on(Mutant::StableClockDistrusted);
         let is_credible =
             std::mem::take(&mut self.is_accepted) || has_majority || (is_stable && is_plausible && !outvoted);
-        self.was_set_back = !has_majority && (self.was_set_back || (is_credible && lag > budget));
-        self.doubts = Doubts {
+        self.was_set_back = !has_majority && (self.was_set_back || (is_credible && lag > max_drift));
+        self.doubts = ClockDoubts {
             jumped: self.doubts.jumped && !is_credible,
             outvoted,
-            behind: lag > budget && !is_credible,
+            behind: lag > max_drift && !is_credible,
             far_behind: !is_plausible && !is_credible,
             ..self.doubts
         };
     }
 
-    /// Sets [`Doubts::deleted_early`].
+    /// Sets [`ClockDoubts::deleted_early`].
     pub fn note_deleted_early(&mut self, deleted_early: bool) {
         self.doubts.deleted_early = deleted_early;
     }

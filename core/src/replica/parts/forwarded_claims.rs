@@ -6,7 +6,7 @@ use crate::config::{CLAIM_TIMEOUT, MAX_FORWARDED_CLAIMS};
 use crate::crdt::NodeId;
 use crate::gossip::ExchangeId;
 use crate::replica::CallId;
-use crate::replica::ask::OpenQuestion;
+use crate::replica::requests::OpenQuestion;
 use crate::state::CodeClaim;
 use crate::time::Tick;
 
@@ -40,9 +40,10 @@ impl ForwardedClaims {
     }
 
     /// Adds a claim, whose first attempt is due at once.
-    pub fn insert(&mut self, call: CallId, asked: OpenQuestion, arbiter: NodeId, claim: CodeClaim, now: Tick) {
+    pub fn insert(&mut self, call: CallId, pending: OpenQuestion, arbiter: NodeId, claim: CodeClaim, now: Tick) {
         let (exchanges, until) = (Vec::new(), now.after(CLAIM_TIMEOUT));
-        self.0.insert(call, ForwardedClaim { asked, arbiter, claim, exchanges, attempts: 0, due: now, until });
+        self.0
+            .insert(call, ForwardedClaim { asked: pending, arbiter, claim, exchanges, attempts: 0, due: now, until });
     }
 
     /// Removes a claim that was answered or has failed.

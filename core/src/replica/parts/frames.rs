@@ -11,7 +11,7 @@ use crate::crypto::{Crypto, KemPublicKey, PublicPoint, VerifyingKey};
 use crate::envelope::{Envelope, ExpectedPacket, Packet, Purpose, ReplayWindow};
 use crate::fault::Reject;
 use crate::replica::IdentityKeys;
-use crate::replica::identity::Verifiers;
+use crate::replica::identity::VerifierCache;
 use crate::state::{NodeRecord, View};
 use crate::time::Wall;
 use crate::wire::message::Nonce;
@@ -22,7 +22,7 @@ pub struct Frames {
     crypto: Crypto,
     keys: IdentityKeys,
     cluster: [u8; 16],
-    verifiers: Verifiers,
+    verifiers: VerifierCache,
     replay: ReplayWindow,
 }
 
@@ -35,7 +35,7 @@ pub struct OpenedFrame {
 }
 
 /// A frame that failed a check.
-pub struct Rejected {
+pub struct RejectedFrame {
     /// The peer whose signature the frame has, or `None` if no signature was verified.
     pub from: Option<NodeId>,
     /// The check that failed.
@@ -78,7 +78,7 @@ impl Frames {
         now: Wall,
     ) -> Frames {
         let replay = ReplayWindow::new(FRAME_WINDOW, now);
-        Frames { envelope, crypto, keys, cluster, verifiers: Verifiers::default(), replay }
+        Frames { envelope, crypto, keys, cluster, verifiers: VerifierCache::default(), replay }
     }
 
     /// The id of the cluster, which frames, records and marks name.
@@ -94,26 +94,29 @@ impl Frames {
         freshness: Freshness,
         view: &View,
         now: Wall,
-    ) -> Result<OpenedFrame, Rejected> {
-        let nobody = |reason| Rejected { from: None, reason, proven: None };
+    ) -> Result<OpenedFrame, RejectedFrame> {
+        let anonymous = |reason| RejectedFrame { from: None, reason, proven: None };
         if bytes.len() > MAX_FRAME_BYTES {
-            return Err(nobody(Reject::Oversized));
+            return Err(anonymous(Reject::Oversized));
         }
-        let sealed = self.envelope.read(bytes).map_err(nobody)?;
-        let peer = admission::sender(view, &sealed.signer()).map_err(nobody)?.clone();
+        let sealed = self.envelope.read(bytes).map_err(anonymous)?;
+        let peer = admission::sender(view, &sealed.signer()).map_err(anonymous)?.clone();
         let from = peer.node;
-        let key = self.verifiers.of(&self.crypto, from, &peer.gossip_key).ok_or(nobody(Reject::BadSignature))?;
+        let key = self
+            .verifiers
+            .get_or_parse(&self.crypto, from, &peer.gossip_key)
+            .ok_or(anonymous(Reject::BadSignature))?;
         let opened = sealed.open(&*key, &self.crypto, self.keys.opener());
         // Anyone can copy a peer's key id into a frame, so only a valid signature names the sender.
         let is_signed = !matches!(opened, Err(Reject::BadSignature | Reject::UnknownSender));
-        let unproven = |reason| Rejected { from: is_signed.then_some(from), reason, proven: None };
+        let unproven = |reason| RejectedFrame { from: is_signed.then_some(from), reason, proven: None };
         if !admission::may_speak(view, &peer) {
             return Err(unproven(Reject::NotAdmitted));
         }
         let packet = opened.map_err(unproven)?;
         let window = if freshness == Freshness::Clock { FRAME_WINDOW } else { Duration::MAX };
         let nonce = packet.nonce;
-        let proven = |reason| Rejected { from: Some(from), reason, proven: Some(nonce) };
+        let proven = |reason| RejectedFrame { from: Some(from), reason, proven: Some(nonce) };
         packet.check(&self.expected(from, purposes), now, window).map_err(|reason| match reason {
             Reject::Stale => proven(reason),
             reason => unproven(reason),
@@ -131,18 +134,18 @@ impl Frames {
         Ok(OpenedFrame { from, packet })
     }
 
-    /// Opens a frame of a node that is no longer a member. Nodes for which `hushed` returns true are ignored.
-    pub fn open_of_outsider(
+    /// Opens a frame from a former member. Ignores nodes for which `is_muted` returns true.
+    pub fn open_from_former_member(
         &mut self,
         bytes: &[u8],
         view: &View,
-        hushed: impl Fn(NodeId) -> bool,
+        is_muted: impl Fn(NodeId) -> bool,
         now: Wall,
     ) -> Option<(Arc<NodeRecord>, Packet)> {
         let sealed = self.envelope.read(bytes).ok()?;
         let record = admission::outsider(view, &sealed.signer())?;
-        let record = Some(record.clone()).filter(|record| !hushed(record.node))?;
-        let key = self.verifiers.of(&self.crypto, record.node, &record.gossip_key)?;
+        let record = Some(record.clone()).filter(|record| !is_muted(record.node))?;
+        let key = self.verifiers.get_or_parse(&self.crypto, record.node, &record.gossip_key)?;
         let packet = sealed.open(&*key, &self.crypto, self.keys.opener()).ok()?;
         packet.check(&self.expected(record.node, &[Purpose::Sync]), now, FRAME_WINDOW).ok()?;
         self.replay.check_packet(&packet, now).ok()?;
@@ -173,6 +176,6 @@ impl Frames {
 
     /// The parsed gossip key of a node, or `None` if `point` is no valid key.
     pub fn verifier(&self, node: NodeId, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
-        self.verifiers.known(node, point).or_else(|| self.crypto.ecdsa.verifying_key(point))
+        self.verifiers.get(node, point).or_else(|| self.crypto.ecdsa.verifying_key(point))
     }
 }

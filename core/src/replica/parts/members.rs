@@ -1,5 +1,5 @@
-//! What this process remembers about members besides the replicated statements: records that somebody else signed in
-//! this node's name, and former members that were notified of their exclusion. Nothing here validates a statement.
+//! In-memory membership state that is not replicated, such as records signed by an impersonator and former members
+//! that were notified of their expulsion. This module does not validate statements.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub struct Members {
     /// The number of times that a newer incarnation of this node appeared.
     superseded: u32,
     /// Former members, and when they were last told why they are excluded.
-    told: BTreeMap<NodeId, Tick>,
+    notified: BTreeMap<NodeId, Tick>,
 }
 
 impl Members {
@@ -32,7 +32,7 @@ impl Members {
             own: [first].into(),
             foreign_record: Wall(0),
             superseded: 0,
-            told: BTreeMap::new(),
+            notified: BTreeMap::new(),
         }
     }
 
@@ -80,17 +80,17 @@ impl Members {
     }
 
     /// Forgets the nodes that were notified of their exclusion longer ago than `age`.
-    pub fn forget_told(&mut self, age: Duration, now: Tick) {
-        self.told.retain(|_, told| now.since(*told) < age);
+    pub fn expire_notified(&mut self, age: Duration, now: Tick) {
+        self.notified.retain(|_, notified_at| now.since(*notified_at) < age);
     }
 
     /// Returns true if `node` was recently notified of its exclusion.
-    pub fn was_told(&self, node: NodeId) -> bool {
-        self.told.contains_key(&node)
+    pub fn was_notified(&self, node: NodeId) -> bool {
+        self.notified.contains_key(&node)
     }
 
     /// Records that `node` is notified of its exclusion.
-    pub fn note_told(&mut self, node: NodeId, now: Tick) {
-        self.told.insert(node, now);
+    pub fn note_notified(&mut self, node: NodeId, now: Tick) {
+        self.notified.insert(node, now);
     }
 }

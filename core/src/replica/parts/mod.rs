@@ -1,5 +1,5 @@
-//! The parts of which a replica consists. Each owns its fields and decides about them alone. A part never sees the replica: it gets
-//! what it needs as arguments, and returns a plan or a result, which the replica carries out.
+//! The components of a replica. Each owns its state and has no access to the replica: it receives what it needs as
+//! arguments, and returns a plan or a result for the replica to apply.
 
 mod absence;
 mod clock;
@@ -15,20 +15,20 @@ mod upkeep;
 mod wrapping;
 
 pub use absence::Absence;
-pub use clock::{Clock, Doubts, is_confirmed};
+pub use clock::{Clock, ClockDoubts, is_confirmed};
 pub use forwarded_claims::ForwardedClaims;
-pub use frames::{Frames, Freshness, OpenedFrame, Outbound, Rejected};
+pub use frames::{Frames, Freshness, OpenedFrame, Outbound, RejectedFrame};
 pub use journal::{
-    Basis, Closed, Held, Journal, MAX_ENTRY_AHEAD, Needed, Next, PendingWrite, PurgedEntries, Rewrite, WaitingCaller,
-    last_use,
+    AckRequirement, ChangeScope, CloseOutcome, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
+    PurgedEntries, RecordRewrite, WaitingCaller, last_token_expiry_of,
 };
 pub use members::Members;
 pub use open_codes::OpenCodes;
-pub use questions::{Pull, PullResult, Questions};
+pub use questions::{PendingQuestions, Pull, PullResult};
 pub use recovery::{Recovery, RestoredKeys};
-pub use signing::{Signing, Stepped};
+pub use signing::{KeyStepOutcome, SigningState};
 pub use upkeep::Upkeep;
-pub use wrapping::{Fetch, Wrapping, sealing};
+pub use wrapping::{KeyFetch, WrappingState, encryption_key_index};
 
 use crate::crdt::NodeId;
 use crate::gossip::{Gossip, Peer};
@@ -36,35 +36,35 @@ use crate::state::{NodeRecord, View};
 use crate::time::{Now, Tick};
 
 /// The state that one part of the replica may read from the other parts when it plans.
-pub struct Situation<'a> {
+pub struct ReplicaContext<'a> {
     /// The time of this event.
     pub now: Now,
     /// When this incarnation began.
-    pub woke: Tick,
-    /// Everything, with what is pending.
+    pub started_at: Tick,
+    /// The newest state, including pending changes.
     pub head: &'a View,
-    /// What the disk holds.
+    /// The state that is on disk.
     pub durable: &'a View,
     /// The peers.
     pub gossip: &'a Gossip,
 }
 
-impl Situation<'_> {
+impl ReplicaContext<'_> {
     /// This node's id.
-    pub fn own(&self) -> NodeId {
+    pub fn node_id(&self) -> NodeId {
         self.head.identity.node
     }
 
     /// This node's record, if it is durable.
     pub fn durable_record(&self) -> Option<&NodeRecord> {
-        self.durable.nodes.get(&self.own()).map(|own| &**own)
+        self.durable.nodes.get(&self.node_id()).map(|own| &**own)
     }
 
     /// Returns true if no peer has been reachable for so long that it makes no sense to wait.
     pub fn is_alone(&self) -> bool {
-        let patience = self.head.config.gossip.heartbeat * 2;
-        let heard = |peer: &Peer| peer.last_exchange.unwrap_or(self.woke);
-        let is_lost = |peer: &Peer| !peer.is_reachable() && self.now.tick.since(heard(peer)) >= patience;
+        let timeout = self.head.config.gossip.heartbeat * 2;
+        let last_contact = |peer: &Peer| peer.last_exchange.unwrap_or(self.started_at);
+        let is_lost = |peer: &Peer| !peer.is_reachable() && self.now.tick.since(last_contact(peer)) >= timeout;
         self.gossip.peers.values().all(is_lost)
     }
 }

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use crate::config::Config;
 use crate::crdt::NodeId;
 use crate::mutants::{self, Mutant};
-use crate::replica::recovered::Loaded;
+use crate::replica::recovered::LoadedState;
 use crate::state::text::check_name;
-use crate::state::{Capability, KnownCutoffs, Subject, Unconfirmed, View, WrappingKeyId};
+use crate::state::{Capability, CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
 use crate::time::Tick;
 use crate::wire::imports::ImportRecord;
 
 /// The recovery state of one process.
 pub struct Recovery {
-    mark: Option<Unconfirmed>,
+    mark: Option<RecoveryMark>,
     record: ImportRecord,
     /// True if `record` differs from the stored one.
     is_record_dirty: bool,
@@ -46,7 +46,7 @@ impl RestoredKeys {
     /// The keys of all nodes in this state.
     pub fn of(view: &View) -> RestoredKeys {
         RestoredKeys {
-            acceptances: view.cutoffs(&[Subject::Acceptance]),
+            acceptances: view.cutoffs(&[CutoffSubject::Acceptance]),
             signing: view.token_keys.keys().cloned().chain(view.retired_kids()).collect(),
             wrapping: view.wrapping_keys().map(|(id, _)| id).collect(),
         }
@@ -55,7 +55,7 @@ impl RestoredKeys {
 
 impl Recovery {
     /// Determines from the stored data whether the database of `node` is unconfirmed.
-    pub(in crate::replica) fn at_boot(loaded: &Loaded, node: NodeId, config: &Config, now: Tick) -> Recovery {
+    pub(in crate::replica) fn at_boot(loaded: &LoadedState, node: NodeId, config: &Config, now: Tick) -> Recovery {
         let stored = loaded.imports.as_ref().filter(|record| record.node == node);
         let is_supported = !config.without.capabilities.contains(&Capability::RECOVERY_MARK.0);
         let mark = mark_at_boot(loaded, node, stored).filter(|_| is_supported);
@@ -73,7 +73,7 @@ impl Recovery {
 
     /// Marks the database of a running node as incomplete.
     pub fn mark_as_lost(&mut self, now: Tick) {
-        (self.mark, self.awaited_since) = (Some(Unconfirmed::Lost), Some(now));
+        (self.mark, self.awaited_since) = (Some(RecoveryMark::Lost), Some(now));
     }
 
     /// Returns true while this node exchanges only membership statements.
@@ -109,7 +109,7 @@ impl Recovery {
     }
 
     /// The mark that this node's next record carries.
-    pub fn mark(&self) -> Option<Unconfirmed> {
+    pub fn mark(&self) -> Option<RecoveryMark> {
         self.mark
     }
 
@@ -156,17 +156,17 @@ impl Recovery {
     }
 }
 
-fn mark_at_boot(loaded: &Loaded, node: NodeId, record: Option<&ImportRecord>) -> Option<Unconfirmed> {
+fn mark_at_boot(loaded: &LoadedState, node: NodeId, record: Option<&ImportRecord>) -> Option<RecoveryMark> {
     let is_joining = record.is_some_and(|record| record.is_joining);
     let has_never_joined = is_joining && loaded.pinned.is_empty();
     if loaded.meta.put_back.is_some() && !has_never_joined && !mutants::on(Mutant::RestoredDatabaseUnmarked) {
-        return Some(Unconfirmed::Restored);
+        return Some(RecoveryMark::Restored);
     }
     // Only a replica stores statements beside the identity, so they reveal the loss on a node that an older build ran.
     let had_database = record.is_some() || !loaded.statements.is_empty() || loaded.has_damaged_copy;
     if loaded.is_new && had_database && !is_joining && !mutants::on(Mutant::LostDatabaseUnmarked) {
-        return Some(Unconfirmed::Lost);
+        return Some(RecoveryMark::Lost);
     }
     let stored = loaded.records.get(&node).and_then(|own| own.unconfirmed).filter(|mark| mark.blocks_serving());
-    stored.or(is_joining.then_some(Unconfirmed::Joining))
+    stored.or(is_joining.then_some(RecoveryMark::Joining))
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::Situation;
-use super::journal::{former_of, is_over_in, is_standing, last_use};
+use super::ReplicaContext;
+use super::journal::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 use crate::config::MAX_TOKEN_KEYS;
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::gossip::Peer;
-use crate::keys::signing::{self, KeyStep, OwnKey, Surroundings, max_keys};
+use crate::keys::signing::{self, KeyStep, OwnKey, RotationContext, max_keys};
 use crate::mutants::{self, Mutant};
 use crate::state::{JwsSigner, KeyStage, NodeRecord, PublishedKey, Signer, View};
 use crate::time::{Now, Wall};
@@ -19,7 +19,7 @@ use crate::wire::row;
 
 /// The signing keys of this node.
 #[derive(Default)]
-pub struct Signing {
+pub struct SigningState {
     own: Vec<OwnKey>,
     /// Algorithms for which an administrator asked for a new key that is still being generated.
     rotating: BTreeSet<JwsAlgorithm>,
@@ -30,7 +30,7 @@ pub struct Signing {
     /// Keys of a former incarnation whose private halves are lost; they are published until their last token has expired.
     orphans: Vec<PublishedKey>,
     /// The version of our record that was loaded from disk.
-    remembered: u64,
+    loaded_version: u64,
     /// True if keys may sign: none was loaded from disk, or a peer has agreed on all records in this incarnation, or no peer could
     /// be reached.
     is_settled: bool,
@@ -40,7 +40,7 @@ pub struct Signing {
 
 /// What a step in the life cycle of a signing key changed, and what has to be written and published as a result.
 #[derive(Default)]
-pub struct Stepped {
+pub struct KeyStepOutcome {
     /// The row of a private key, with its content; without content the row is deleted.
     pub row: Option<(Vec<u8>, Option<Zeroizing<Vec<u8>>>)>,
     /// The key that has another stage in this node's record now, and the name of the stage.
@@ -50,32 +50,32 @@ pub struct Stepped {
     pub is_awaited: bool,
 }
 
-impl Signing {
+impl SigningState {
     /// Restores the signing keys from the private keys and this node's record on disk. Published keys without a private
     /// half retire at `until`.
-    pub fn restore(own: Vec<OwnKey>, record: Option<&NodeRecord>, until: Wall) -> Signing {
-        let held = |kid: &str| own.iter().any(|key| *key.published.kid == *kid);
+    pub fn restore(own: Vec<OwnKey>, record: Option<&NodeRecord>, until: Wall) -> SigningState {
+        let has_private = |kid: &str| own.iter().any(|key| *key.published.kid == *kid);
         let published = record.into_iter().flat_map(|record| &record.token_keys);
         // An upcoming key in this node's own stored record has never signed, so its loss does no harm.
-        let lost = published.filter(|key| !held(&key.kid) && key.stage != KeyStage::Upcoming);
+        let lost = published.filter(|key| !has_private(&key.kid) && key.stage != KeyStage::Upcoming);
         let orphans = lost.map(|key| PublishedKey { stage: retiring(key.stage, until), ..key.clone() }).collect();
         let recovered: BTreeSet<Arc<str>> = own.iter().map(|key| key.published.kid.clone()).collect();
         let is_settled = recovered.is_empty(); // Peers can only know more about recovered keys.
-        let remembered = record.map_or(0, |record| record.version);
-        Signing { own, recovered, orphans, remembered, is_settled, ..Signing::default() }
+        let loaded_version = record.map_or(0, |record| record.version);
+        SigningState { own, recovered, orphans, loaded_version, is_settled, ..SigningState::default() }
     }
 
     /// Compares the keys with a record of another incarnation of this node. Such a record means that the disk may
     /// have been restored from a backup. Keys that the other incarnation had retired or forgotten are retired or
     /// forgotten again, even though their private halves are back. A key that has signed since then still verifies
     /// until `last`, when its last token has expired.
-    pub fn follow(&self, record: &NodeRecord, last: Wall) -> Vec<KeyStep> {
+    pub fn reconcile(&self, record: &NodeRecord, last: Wall) -> Vec<KeyStep> {
         // The incarnation that wrote this disk came after the one of `record`, and may have signed with any of its
         // keys.
-        let signed_before = record.version < self.remembered;
+        let signed_before = record.version < self.loaded_version;
         let mut steps = Vec::new();
         let revived = self.own.iter().map(|key| &key.published);
-        let revived = revived.filter(|key| is_standing(key) && is_over_in(record, key));
+        let revived = revived.filter(|key| is_unretired(key) && is_retired_in(record, key));
         for kid in revived.map(|key| &key.kid).filter(|kid| self.recovered.contains(*kid)) {
             let has_signed = signed_before || self.signed.contains(kid);
             match record.token_key(kid).map(|key| key.stage) {
@@ -90,24 +90,24 @@ impl Signing {
     }
 
     /// The steps that are due for the keys of one algorithm.
-    pub fn due(&self, algorithm: JwsAlgorithm, situation: &Situation<'_>) -> Vec<KeyStep> {
-        let view = situation.head;
+    pub fn due_steps(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Vec<KeyStep> {
+        let view = context.head;
         let has_any = self.own.iter().any(|key| key.published.algorithm() == algorithm);
-        if !has_any && !view.config.waits_for_key(algorithm) && !situation.durable.readiness.is_ready() {
+        if !has_any && !view.config.waits_for_key(algorithm) && !context.durable.readiness.is_ready() {
             return Vec::new(); // Generating this key now would slow down a node that is starting.
         }
-        let around = Surroundings {
+        let rotation = RotationContext {
             algorithm,
-            now: situation.now,
+            now: context.now,
             config: &view.config,
-            peers_know: &|kid| self.peers_know(kid, situation),
+            peers_know: &|kid| self.peers_know(kid, context),
             is_withdrawn: &|kid| view.key_is_withdrawn(kid),
         };
-        signing::advance(&self.own, &around)
+        signing::advance(&self.own, &rotation)
     }
 
     /// Takes one step. `None` if there is nothing to do yet, because the new key is still being made.
-    pub fn take(&mut self, step: &KeyStep, crypto: &Crypto, now: Now) -> Option<Stepped> {
+    pub fn apply(&mut self, step: &KeyStep, crypto: &Crypto, now: Now) -> Option<KeyStepOutcome> {
         let forgotten = match step {
             KeyStep::Forget(kid) => self.own.iter().find(|key| key.published.kid == *kid),
             KeyStep::Mint(_) | KeyStep::Acknowledge(..) | KeyStep::Retire(..) | KeyStep::Activate(_) => None,
@@ -117,9 +117,9 @@ impl Signing {
             return None;
         }
         let stage = match step {
-            KeyStep::Acknowledge(..) => return Some(Stepped::default()),
+            KeyStep::Acknowledge(..) => return Some(KeyStepOutcome::default()),
             KeyStep::Mint(_) => {
-                let Some(minted) = self.own.last() else { return Some(Stepped::default()) };
+                let Some(minted) = self.own.last() else { return Some(KeyStepOutcome::default()) };
                 row = Some((private_row(&minted.published), Some(minted.private.clone())));
                 (minted.published.kid.clone(), "upcoming")
             }
@@ -128,7 +128,7 @@ impl Signing {
             KeyStep::Forget(kid) => (kid.clone(), "retired"),
         };
         let is_awaited = matches!(step, KeyStep::Mint(_) | KeyStep::Retire(..));
-        Some(Stepped { row, stage: Some(stage), is_awaited })
+        Some(KeyStepOutcome { row, stage: Some(stage), is_awaited })
     }
 
     /// The step with which a new key of this algorithm begins, unless one is on its way already.
@@ -160,35 +160,35 @@ impl Signing {
     ///
     /// At least one peer must have acknowledged the key, since it would otherwise be lost with this disk. Only a node
     /// without peers, or the first key of its algorithm on a node that is alone, does not wait for that.
-    fn peers_know(&self, kid: &str, situation: &Situation<'_>) -> bool {
-        let durable = situation.durable_record().filter(|own| own.token_key(kid).is_some());
+    fn peers_know(&self, kid: &str, context: &ReplicaContext<'_>) -> bool {
+        let durable = context.durable_record().filter(|own| own.token_key(kid).is_some());
         let (Some(durable), Some(since)) = (durable, self.versions.get(kid)) else {
             return false;
         };
         let versions = *since..=durable.version;
         let knows = |peer: &Peer| versions.contains(&peer.our_record());
         let is_first =
-            durable.token_key(kid).is_some_and(|key| signing::signing(&self.own, key.algorithm()).is_none());
-        let peers = || situation.gossip.peers.values();
+            durable.token_key(kid).is_some_and(|key| signing::active_key(&self.own, key.algorithm()).is_none());
+        let peers = || context.gossip.peers.values();
         // A peer behind a one-way link keeps sending, but never receives the key.
-        let overdue = situation.now.wall.before(situation.head.config.gossip.heartbeat * 3);
+        let overdue = context.now.wall.before(context.head.config.gossip.heartbeat * 3);
         let is_overdue = durable.token_key(kid).is_some_and(|key| key.published < overdue)
             && peers().all(|peer| peer.stats.failures > 2);
         peers().filter(|peer| peer.is_reachable()).all(knows)
-            && (peers().any(knows) || peers().len() == 0 || (is_first && (is_overdue || situation.is_alone())))
+            && (peers().any(knows) || peers().len() == 0 || (is_first && (is_overdue || context.is_alone())))
     }
 
     /// The version of our record with this node's first key of an algorithm, while the node waits for its peers to know that
     /// key. In a large cluster the normal schedule takes too long to reach all of them.
-    pub fn awaited_version(&self, algorithm: JwsAlgorithm, situation: &Situation<'_>) -> Option<u64> {
-        if situation.head.jws_signer(algorithm).is_some() || !situation.gossip.relays() {
+    pub fn awaited_version(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Option<u64> {
+        if context.head.jws_signer(algorithm).is_some() || !context.gossip.relays() {
             return None;
         }
         let is_upcoming =
             |key: &&OwnKey| key.published.stage == KeyStage::Upcoming && key.published.algorithm() == algorithm;
         let upcoming = self.own.iter().find(is_upcoming)?;
         let since = self.versions.get(&upcoming.published.kid).copied()?;
-        Some(since).filter(|since| *since <= situation.durable_record().map_or(0, |own| own.version))
+        Some(since).filter(|since| *since <= context.durable_record().map_or(0, |own| own.version))
     }
 
     /// Stops publishing lost keys whose last token has expired; false if there is none.
@@ -203,11 +203,11 @@ impl Signing {
     pub fn adopt_orphans(&mut self, view: &View, now: Wall) -> bool {
         let own = view.nodes.get(&view.identity.node);
         let mut lost: Vec<PublishedKey> = Vec::new();
-        for record in former_of(view, view.identity.node) {
+        for record in former_records_of(view, view.identity.node) {
             for key in &record.token_keys {
                 let known = own.is_some_and(|own| own.token_key(&key.kid).is_some())
                     || lost.iter().chain(&self.orphans).any(|known| known.kid == key.kid);
-                let until = last_use(view, record, key);
+                let until = last_token_expiry_of(view, record, key);
                 if !known && until > now && !view.key_is_withdrawn(&key.kid) {
                     lost.push(PublishedKey { stage: KeyStage::Retiring(until), ..key.clone() });
                 }
@@ -219,9 +219,10 @@ impl Signing {
         has_any
     }
 
-    /// The signing keys for a version of this node's record: of each algorithm as many as fit, those first whose private halves
-    /// are here. If the record `begins_anew`, versions that peers acknowledged before belong to another incarnation.
-    pub fn publish(&mut self, version: u64, begins_anew: bool) -> Vec<PublishedKey> {
+    /// Returns the keys for a version of this node's record: as many of each algorithm as fit, preferring those with
+    /// a private key here. With `resets_acks`, earlier acknowledgements belong to another incarnation and are
+    /// discarded.
+    pub fn publish(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
         let own = self.own.iter().map(|key| &key.published);
         let own = own.filter(|key| key.stage != KeyStage::Active || !mutants::on(Mutant::SignerUnlisted));
         let all: Vec<&PublishedKey> = own.chain(&self.orphans).collect();
@@ -230,7 +231,7 @@ impl Signing {
             keys.take(max_keys(algorithm)).map(|key| (*key).clone())
         };
         let published: Vec<PublishedKey> = JwsAlgorithm::ALL.into_iter().flat_map(of).collect();
-        let known = if begins_anew { BTreeMap::new() } else { std::mem::take(&mut self.versions) };
+        let known = if resets_acks { BTreeMap::new() } else { std::mem::take(&mut self.versions) };
         let since = |kid: &Arc<str>| known.get(kid).copied().unwrap_or(version);
         self.versions = published.iter().map(|key| (key.kid.clone(), since(&key.kid))).collect();
         published
@@ -267,7 +268,7 @@ impl Signing {
     /// The keys that sign on this view: of each algorithm the active one.
     pub fn signers(&self, view: &View) -> (Option<Signer>, Arc<[JwsSigner]>) {
         let signing = |algorithm| {
-            let signer = signing::signing(&self.own, algorithm).filter(|_| self.is_settled);
+            let signer = signing::active_key(&self.own, algorithm).filter(|_| self.is_settled);
             signer.filter(|key| !view.key_is_withdrawn(&key.published.kid))
         };
         let signer = signing(JwsAlgorithm::Es256);
@@ -287,7 +288,7 @@ impl Signing {
 fn private_row(key: &PublishedKey) -> Vec<u8> {
     match key.algorithm() {
         JwsAlgorithm::Es256 => row::token_secret_key(&key.kid),
-        JwsAlgorithm::Rs256 | JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => row::further_secret_key(&key.kid),
+        JwsAlgorithm::Rs256 | JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => row::jws_secret_key(&key.kid),
     }
 }
 

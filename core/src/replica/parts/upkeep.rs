@@ -1,7 +1,7 @@
 //! The schedule of maintenance, and the results of its last run, so that nothing is checked twice.
 
 use crate::crdt::VersionVector;
-use crate::replica::readiness::Against;
+use crate::replica::readiness::HealthFlags;
 use crate::time::{Tick, Wall};
 
 const HOUR_MS: u64 = 3600 * 1000;
@@ -10,9 +10,9 @@ const HOUR_MS: u64 = 3600 * 1000;
 pub struct Upkeep {
     at: Tick,
     /// The obstacles to serving that the last check found.
-    judged: Option<Against>,
+    last_obstacles: Option<HealthFlags>,
     /// The ops that this node and all peers were known to have when empty cells were last checked.
-    forgotten_at: Option<VersionVector>,
+    purged_at: Option<VersionVector>,
     /// True if an empty cell was merged since empty cells were last checked.
     has_removed: bool,
     /// The hour in which stored credentials were last checked.
@@ -24,7 +24,7 @@ pub struct Upkeep {
 impl Upkeep {
     /// Schedules the first maintenance run at this time.
     pub fn new(at: Tick) -> Upkeep {
-        Upkeep { at, judged: None, forgotten_at: None, has_removed: false, swept_hour: None, renewed_hour: None }
+        Upkeep { at, last_obstacles: None, purged_at: None, has_removed: false, swept_hour: None, renewed_hour: None }
     }
 
     /// When it is due next.
@@ -38,8 +38,8 @@ impl Upkeep {
     }
 
     /// Remembers the obstacles to serving. Returns false if they are those that the last check found.
-    pub fn note_obstacles(&mut self, against: &Against) -> bool {
-        self.judged.replace(against.clone()).as_ref() != Some(against)
+    pub fn note_obstacles(&mut self, flags: &HealthFlags) -> bool {
+        self.last_obstacles.replace(flags.clone()).as_ref() != Some(flags)
     }
 
     /// Returns true once in each hour. The caller then permanently revokes the credentials that a cutoff revokes.
@@ -60,10 +60,10 @@ impl Upkeep {
 
     /// Returns true if there may be empty cells that every peer has acknowledged. `held` is what all nodes have. The caller then
     /// drops such cells.
-    pub fn may_forget(&mut self, held: &VersionVector) -> bool {
-        let is_due = std::mem::take(&mut self.has_removed) || self.forgotten_at.as_ref() != Some(held);
+    pub fn may_purge_tombstones(&mut self, held: &VersionVector) -> bool {
+        let is_due = std::mem::take(&mut self.has_removed) || self.purged_at.as_ref() != Some(held);
         if is_due {
-            self.forgotten_at = Some(held.clone());
+            self.purged_at = Some(held.clone());
         }
         is_due
     }

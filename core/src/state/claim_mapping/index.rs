@@ -3,7 +3,7 @@
 use minicbor::Decoder;
 
 use crate::crdt::Cell;
-use crate::state::{CellId, Client, Member, Value, View};
+use crate::state::{CellId, Client, CollectionValue, Value, View};
 
 /// The CBOR keys of `saml_name_id` and of the fields that [`Client::maps_claims`] reads.
 const KEYS: [u64; 6] = [85, 140, 141, 143, 144, 145];

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::Editable;
 use super::claim_mappings::{keep_conditions, merge_mappings};
 use super::objects::keep_removals;
-use super::rules::{Merger, Rivals, merge_fields};
+use super::rules::{ConflictPolicy, Merger, merge_fields};
 use crate::state::{AppProtocol, Client, ClientAuthMethod};
 
 type Text = Option<String>;
@@ -18,7 +18,7 @@ impl Merger<'_> {
 
     /// An empty audience stands for the issuer, so a first audience replaces a grant instead of adding one.
     fn audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
-        match ours.is_empty() && self.rivals == Rivals::Theirs {
+        match ours.is_empty() && self.rivals == ConflictPolicy::Theirs {
             true => _ = self.sensitive(field, ours, theirs),
             false => self.grants(field, ours, theirs),
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::rules::{Merger, Rivals};
+use super::rules::{ConflictPolicy, Merger};
 use crate::mutants::{self, Mutant};
 use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, Claims, Client};
 
@@ -17,19 +17,19 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
         if merger.is_contested("claim_mappings", Some(&name), &mut own, &other) {
             own = match (own, other, merger.rivals) {
                 (Some(own), Some(other), rivals) => common(&own, &other).or_else(|| match rivals {
-                    Rivals::Ours => Some(own),
-                    Rivals::Theirs => Some(other),
-                    Rivals::Distrust => {
+                    ConflictPolicy::Ours => Some(own),
+                    ConflictPolicy::Theirs => Some(other),
+                    ConflictPolicy::Distrust => {
                         // One mapping cannot hide two claims.
                         merger.has_rivals |= hides(&own) && hides(&other) && own.claim != other.claim;
                         [own, other].into_iter().find(hides).map(omission)
                     }
                 }),
-                (own, other, Rivals::Distrust) => own.or(other).filter(hides).map(omission),
+                (own, other, ConflictPolicy::Distrust) => own.or(other).filter(hides).map(omission),
                 // Only the configuration files have the mapping.
                 (Some(own), None, _) => Some(own).filter(|it| it.source == ClaimSource::Omit),
-                (None, other, Rivals::Theirs) => other.filter(hides),
-                (None, other, Rivals::Ours) => other.filter(hides).map(omission),
+                (None, other, ConflictPolicy::Theirs) => other.filter(hides),
+                (None, other, ConflictPolicy::Ours) => other.filter(hides).map(omission),
             };
         }
         ours.claim_mappings.extend(own.or(any).map(|mapping| (name, mapping)));
@@ -92,7 +92,7 @@ impl Merger<'_> {
             if self.is_contested(field, Some(scope), &mut own, &other) {
                 own = match (own, other) {
                     (Some(own), Some(other)) => Some(own.into_iter().filter(|role| other.contains(role)).collect()),
-                    _ if self.rivals == Rivals::Distrust => Some(Vec::new()),
+                    _ if self.rivals == ConflictPolicy::Distrust => Some(Vec::new()),
                     (_, other) => other,
                 };
             }

@@ -16,7 +16,7 @@ const MAX_WRITERS: usize = 32;
 
 /// The hashes of a field's name and of an element. Element 0 is the whole field, and field 0 the whole object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Unit {
+pub(super) struct MergeUnit {
     field: u32,
     element: u64,
 }
@@ -26,16 +26,19 @@ fn hash(bytes: &[u8]) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])) | 1
 }
 
-impl Unit {
-    pub const ALL: Unit = Unit { field: 0, element: 0 };
+impl MergeUnit {
+    pub const ALL: MergeUnit = MergeUnit { field: 0, element: 0 };
 
-    pub fn of(field: &str, element: Option<&str>) -> Unit {
-        Unit { field: hash(field.as_bytes()) as u32, element: element.map_or(0, |element| hash(element.as_bytes())) }
+    pub fn of(field: &str, element: Option<&str>) -> MergeUnit {
+        MergeUnit {
+            field: hash(field.as_bytes()) as u32,
+            element: element.map_or(0, |element| hash(element.as_bytes())),
+        }
     }
 
     /// The creation of an object with this encoded value.
-    pub fn creation(value: &[u8]) -> Unit {
-        Unit { field: 0, element: hash(value) }
+    pub fn creation(value: &[u8]) -> MergeUnit {
+        MergeUnit { field: 0, element: hash(value) }
     }
 
     pub fn is_creation(self) -> bool {
@@ -44,12 +47,12 @@ impl Unit {
 }
 
 #[derive(Default)]
-pub(super) struct Units(pub BTreeSet<Unit>);
+pub(super) struct UnitSet(pub BTreeSet<MergeUnit>);
 
-impl Units {
+impl UnitSet {
     /// Whether any of these units overlaps the given one.
-    pub fn touch(&self, unit: Unit) -> bool {
-        let overlaps = |own: &Unit| own.element == unit.element || own.element == 0 || unit.element == 0;
+    pub fn touch(&self, unit: MergeUnit) -> bool {
+        let overlaps = |own: &MergeUnit| own.element == unit.element || own.element == 0 || unit.element == 0;
         self.0.iter().any(|own| own.field == 0 || own.field == unit.field && overlaps(own))
     }
 }
@@ -58,12 +61,12 @@ impl Units {
 pub(super) struct History {
     seen: BTreeMap<ReplicaId, u64>,
     /// The oldest entry is first.
-    log: Vec<(Unit, Dot)>,
+    log: Vec<(MergeUnit, Dot)>,
 }
 
 impl History {
     /// A history in which each of `writes` changed `unit`, after the writes of `context`.
-    pub fn new(context: &[Dot], unit: Unit, writes: &[Dot]) -> History {
+    pub fn new(context: &[Dot], unit: MergeUnit, writes: &[Dot]) -> History {
         let context = if context.len() < MAX_WRITERS { context } else { &[] };
         let seen = context.iter().chain(writes).map(|dot| (dot.replica, dot.seq)).collect();
         History { seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
@@ -74,11 +77,11 @@ impl History {
     }
 
     /// The units with a change that the other history lacks.
-    pub fn unseen_by(&self, other: &History) -> Units {
-        Units(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
+    pub fn unseen_by(&self, other: &History) -> UnitSet {
+        UnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
     }
 
-    pub fn creations(&self) -> BTreeSet<Unit> {
+    pub fn creations(&self) -> BTreeSet<MergeUnit> {
         self.log.iter().map(|(unit, _)| *unit).filter(|unit| unit.is_creation()).collect()
     }
 
@@ -86,7 +89,7 @@ impl History {
     pub fn succeeds(&self, other: &History) -> bool {
         let mut origins = other.log.iter().filter(|(unit, _)| unit.field == 0);
         self.log.iter().any(|(unit, dot)| unit.is_creation() && !other.has_seen(*dot))
-            && self.log.iter().all(|(unit, _)| *unit != Unit::ALL)
+            && self.log.iter().all(|(unit, _)| *unit != MergeUnit::ALL)
             && origins.all(|entry| self.has_seen(entry.1) && !self.log.contains(entry))
     }
 
@@ -102,27 +105,28 @@ impl History {
     }
 
     /// Adds a write that changed these units.
-    pub fn record(mut self, changed: &Units, dot: Dot) -> History {
+    pub fn record(mut self, changed: &UnitSet, dot: Dot) -> History {
         self.seen.insert(dot.replica, dot.seq);
         self.log.retain(|(unit, _)| !changed.0.contains(unit));
         self.log.extend(changed.0.iter().map(|unit| (*unit, dot)));
-        let mut excess = self.log.iter().filter(|(unit, _)| *unit != Unit::ALL).count().saturating_sub(MAX_ENTRIES);
+        let mut excess =
+            self.log.iter().filter(|(unit, _)| *unit != MergeUnit::ALL).count().saturating_sub(MAX_ENTRIES);
         let mut evicted = BTreeMap::<ReplicaId, u64>::new();
         self.log.retain(|(unit, dot)| {
-            let is_evicted = *unit == Unit::ALL || excess > 0;
+            let is_evicted = *unit == MergeUnit::ALL || excess > 0;
             if is_evicted {
-                excess -= usize::from(*unit != Unit::ALL);
+                excess -= usize::from(*unit != MergeUnit::ALL);
                 evicted.entry(dot.replica).and_modify(|seq| *seq = dot.seq.max(*seq)).or_insert(dot.seq);
             }
             !is_evicted
         });
-        self.log.splice(..0, evicted.into_iter().map(|(replica, seq)| (Unit::ALL, replica.dot(seq))));
+        self.log.splice(..0, evicted.into_iter().map(|(replica, seq)| (MergeUnit::ALL, replica.dot(seq))));
         self
     }
 
     /// The history of a stored value. `None` if it has none, or if an older build has copied it from another write.
     pub fn of(sibling: Sibling<&Value>) -> Option<History> {
-        let read = codec::decoded(codec::field(sibling.value.raw(), KEY)?, |d| {
+        let read = codec::decode_with(codec::field(sibling.value.raw(), KEY)?, |d| {
             codec::tuple(d, 3)?;
             let own = d.u8()?;
             let seen = codec::list(d, MAX_WRITERS, |d| {
@@ -132,7 +136,7 @@ impl History {
             let writer = |index: u8| seen.get(usize::from(index)).copied().ok_or(WireFault("unknown writer"));
             let log = codec::list(d, MAX_ENTRIES + MAX_WRITERS, |d| {
                 let (field, element, index, seq) = d.decode()?;
-                Ok((Unit { field, element }, writer(index)?.replica.dot(seq)))
+                Ok((MergeUnit { field, element }, writer(index)?.replica.dot(seq)))
             })?;
             Ok((writer(own)?, History { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log }))
         });
@@ -146,13 +150,13 @@ impl History {
             (history.seen.len() <= MAX_WRITERS && bytes.len() <= MAX_VALUE_BYTES).then(|| Value::from_bytes(&bytes))
         };
         within_limits(self)
-            .or_else(|| within_limits(&History::new(&[], Unit::ALL, &[own])))
+            .or_else(|| within_limits(&History::new(&[], MergeUnit::ALL, &[own])))
             .unwrap_or_else(|| value.clone())
     }
 
     fn encode(&self, own: Dot) -> Vec<u8> {
         let index = |dot: Dot| self.seen.range(..dot.replica).count() as u64;
-        codec::encoded(|e| {
+        codec::encode_with(|e| {
             e.array(3)?.u64(index(own))?.array(self.seen.len() as u64)?;
             for (replica, seq) in &self.seen {
                 e.array(3)?.bytes(&replica.node.0)?.u64(replica.incarnation.0)?.u64(*seq)?;

@@ -12,8 +12,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::cell_id::CellName;
 use crate::state::{
-    Capability, CellId, Client, Collection, ExchangeRule, Group, Member, Membership, Profile, Scope, StoredSection,
-    Sub, TrustedIssuer, Value, View, status,
+    Capability, CellId, Client, Collection, CollectionValue, ExchangeRule, Group, Membership, Profile, Scope,
+    StoredSection, Sub, TrustedIssuer, Value, View, status,
 };
 use crate::time::Wall;
 

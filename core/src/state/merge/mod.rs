@@ -17,15 +17,15 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use self::history::{Unit, Units};
+use self::history::{MergeUnit, UnitSet};
 pub(super) use self::index::is_deleted;
 pub use self::index::{Conflict, ConflictVersion, MergeIndex};
-use self::rules::{Merger, Rivals, Side};
+use self::rules::{ConflictPolicy, Merger, Side};
 pub(super) use self::siblings::merge_section;
-use super::Member;
+use super::CollectionValue;
 
 /// An object that administrators or users edit.
-pub(crate) trait Editable: Member + Clone {
+pub(crate) trait Editable: CollectionValue + Clone {
     /// Whether an unsafe merge blocks edits until an administrator has chosen a version.
     const NEEDS_RESOLUTION: bool = false;
 
@@ -64,7 +64,7 @@ pub(crate) trait Editable: Member + Clone {
 }
 
 /// The result of merging two values.
-struct Combined<T> {
+struct CombinedValue<T> {
     value: T,
     /// The fields that both sides changed differently.
     conflicts: BTreeSet<String>,
@@ -75,18 +75,18 @@ struct Combined<T> {
 fn combine<T: Editable>(
     ours: &T,
     theirs: &T,
-    rivals: Rivals,
-    choose: &mut dyn FnMut(&str, Unit) -> Side,
-) -> Combined<T> {
+    rivals: ConflictPolicy,
+    choose: &mut dyn FnMut(&str, MergeUnit) -> Side,
+) -> CombinedValue<T> {
     let (mut value, mut merger) = (ours.clone(), Merger::new(rivals, choose));
     value.merge(theirs, &mut merger);
-    Combined { value, conflicts: merger.conflicts, has_rivals: merger.has_rivals }
+    CombinedValue { value, conflicts: merger.conflicts, has_rivals: merger.has_rivals }
 }
 
 /// The units in which two values differ.
-fn changed_units<T: Editable>(one: &T, other: &T) -> Units {
-    let mut units = Units::default();
-    combine(one, other, Rivals::Ours, &mut |_, unit| {
+fn changed_units<T: Editable>(one: &T, other: &T) -> UnitSet {
+    let mut units = UnitSet::default();
+    combine(one, other, ConflictPolicy::Ours, &mut |_, unit| {
         units.0.insert(unit);
         Side::Ours
     });
@@ -94,7 +94,7 @@ fn changed_units<T: Editable>(one: &T, other: &T) -> Units {
 }
 
 fn changed_fields<T: Editable>(one: &T, other: &T) -> BTreeSet<String> {
-    combine(one, other, Rivals::Ours, &mut |_, _| Side::Both).conflicts
+    combine(one, other, ConflictPolicy::Ours, &mut |_, _| Side::Both).conflicts
 }
 
 fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
@@ -113,7 +113,7 @@ pub(crate) fn keep_protective_changes<T: Editable>(
     default_lifetime_s: u64,
 ) -> Option<(T, T)> {
     let edited = applied.map(|applied| changed_units(applied, wanted)).unwrap_or_default();
-    let merge = |rivals: Rivals, otherwise: Side| {
+    let merge = |rivals: ConflictPolicy, otherwise: Side| {
         let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { otherwise };
         let (mut value, mut merger) = (wanted.clone(), Merger::new(rivals, &mut choose));
         merger.default_lifetime_s = default_lifetime_s;
@@ -124,11 +124,11 @@ pub(crate) fn keep_protective_changes<T: Editable>(
         (value, merger.has_rivals)
     };
     let kept = [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {
-        let (value, has_rivals) = merge(Rivals::Theirs, otherwise);
+        let (value, has_rivals) = merge(ConflictPolicy::Theirs, otherwise);
         // An invalid value in the files is reported by the request that stores it.
         (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
     })?;
-    let mut stricter = merge(Rivals::Ours, Side::Both).0;
+    let mut stricter = merge(ConflictPolicy::Ours, Side::Both).0;
     stricter.restore_emptied_lists(wanted);
     Some((kept, stricter))
 }

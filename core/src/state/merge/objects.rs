@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 
 use super::Editable;
-use super::rules::{Merger, Rivals, merge_fields};
+use super::rules::{ConflictPolicy, Merger, merge_fields};
 use crate::state::{ClaimTypes, Claims, ExchangeRule, Group, Profile, Scope, TrustedIssuer};
 
 type TypedClaims = (Option<Claims>, Option<ClaimTypes>);
@@ -31,7 +31,11 @@ impl Merger<'_> {
             if self.is_contested(field, Some(name), &mut claim, &other) {
                 claim = claim.zip(other).and_then(|(mut claim, other)| {
                     claim.0.retain(|value| other.0.contains(value));
-                    if claim.0.is_empty() { (self.rivals == Rivals::Theirs).then_some(other) } else { Some(claim) }
+                    if claim.0.is_empty() {
+                        (self.rivals == ConflictPolicy::Theirs).then_some(other)
+                    } else {
+                        Some(claim)
+                    }
                 });
             }
             if let Some((values, json_type)) = claim {
@@ -82,7 +86,7 @@ impl Editable for Profile {
         keep_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
         keep_removals(&mut self.attributes, &mut None, [&applied.attributes, &current.attributes]);
         let is_replaced = |[wanted, applied, current]: [&Option<String>; 3]| {
-            merger.rivals == Rivals::Theirs && wanted.is_some() && wanted == applied && wanted != current
+            merger.rivals == ConflictPolicy::Theirs && wanted.is_some() && wanted == applied && wanted != current
         };
         if is_replaced([&self.email, &applied.email, &current.email]) {
             (self.email, self.email_verified) = (current.email.clone(), current.email_verified);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::history::Unit;
+use super::history::MergeUnit;
 
 /// The element that stands for the order of a list. No real element contains a control character.
 const ORDER: &str = "\0";
@@ -17,7 +17,7 @@ pub(super) enum Side {
 
 /// What happens if both sides changed a key or an address, so that neither value is the stricter.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rivals {
+pub(super) enum ConflictPolicy {
     Distrust,
     Ours,
     Theirs,
@@ -25,8 +25,8 @@ pub(super) enum Rivals {
 
 /// A merge of two values in progress.
 pub(crate) struct Merger<'a> {
-    choose: &'a mut dyn FnMut(&str, Unit) -> Side,
-    pub(super) rivals: Rivals,
+    choose: &'a mut dyn FnMut(&str, MergeUnit) -> Side,
+    pub(super) rivals: ConflictPolicy,
     pub(super) conflicts: BTreeSet<String>,
     /// Whether a conflict has no safe result.
     pub(super) has_rivals: bool,
@@ -55,7 +55,7 @@ macro_rules! merge_fields {
 pub(super) use merge_fields;
 
 impl<'a> Merger<'a> {
-    pub(super) fn new(rivals: Rivals, choose: &'a mut dyn FnMut(&str, Unit) -> Side) -> Merger<'a> {
+    pub(super) fn new(rivals: ConflictPolicy, choose: &'a mut dyn FnMut(&str, MergeUnit) -> Side) -> Merger<'a> {
         Merger { choose, rivals, conflicts: BTreeSet::new(), has_rivals: false, default_lifetime_s: 600 }
     }
 
@@ -67,7 +67,7 @@ impl<'a> Merger<'a> {
         ours: &mut T,
         theirs: &T,
     ) -> bool {
-        let side = if ours == theirs { Side::Ours } else { (self.choose)(field, Unit::of(field, element)) };
+        let side = if ours == theirs { Side::Ours } else { (self.choose)(field, MergeUnit::of(field, element)) };
         match side {
             Side::Ours => {}
             Side::Theirs => ours.clone_from(theirs),
@@ -126,8 +126,8 @@ impl<'a> Merger<'a> {
     /// Applies a rule without preferring their value, if that is known to be laxer.
     pub(super) fn unless_laxer(&mut self, is_theirs_laxer: bool, rule: impl FnOnce(&mut Self)) {
         let rivals = self.rivals;
-        if is_theirs_laxer && rivals == Rivals::Theirs {
-            self.rivals = Rivals::Ours;
+        if is_theirs_laxer && rivals == ConflictPolicy::Theirs {
+            self.rivals = ConflictPolicy::Ours;
         }
         rule(self);
         self.rivals = rivals;
@@ -141,10 +141,10 @@ impl<'a> Merger<'a> {
     /// A value that affects access, but has no order. Returns true if neither side's value can be trusted.
     pub(super) fn sensitive<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) -> bool {
         let is_contested = self.is_contested(field, None, ours, theirs);
-        if is_contested && self.rivals == Rivals::Theirs {
+        if is_contested && self.rivals == ConflictPolicy::Theirs {
             ours.clone_from(theirs);
         }
-        is_contested && self.rivals == Rivals::Distrust
+        is_contested && self.rivals == ConflictPolicy::Distrust
     }
 
     /// What authenticates a party. Rival values suspend the object.
@@ -226,7 +226,7 @@ impl<'a> Merger<'a> {
             kept.extend(is_present.then_some(*element));
         }
         // If their removal stays, so do the grants that replaced it.
-        if self.rivals == Rivals::Theirs && !contested.is_subset(&in_theirs) {
+        if self.rivals == ConflictPolicy::Theirs && !contested.is_subset(&in_theirs) {
             kept.extend(&contested & &in_theirs);
         }
         let [our_order, their_order] =

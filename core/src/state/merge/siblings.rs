@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::history::{History, Unit, Units};
-use super::rules::{Rivals, Side};
-use super::{Combined, Editable, changed_fields, changed_units, combine, is_usable};
+use super::history::{History, MergeUnit, UnitSet};
+use super::rules::{ConflictPolicy, Side};
+use super::{CombinedValue, Editable, changed_fields, changed_units, combine, is_usable};
 use crate::codec;
 use crate::crdt::{Cell, Dot, Sibling};
 use crate::mutants::{self, Mutant};
@@ -63,7 +63,7 @@ const fn kind<T: Editable>() -> EditableKind {
 
 /// Unlike [`Value::read`], this does not keep the decoded value in memory.
 fn decode<T: Editable>(value: &Value) -> Option<T> {
-    codec::value_of(value.raw()).ok().filter(|value: &T| value.check().is_ok())
+    codec::from_cbor(value.raw()).ok().filter(|value: &T| value.check().is_ok())
 }
 
 fn decode_all<T: Editable>(versions: &Versions<'_>) -> Option<Vec<T>> {
@@ -71,10 +71,10 @@ fn decode_all<T: Editable>(versions: &Versions<'_>) -> Option<Vec<T>> {
 }
 
 /// Merges all values, the oldest first. `None` unless each has a history.
-fn fold<T: Editable>(versions: &Versions<'_>, values: &[T]) -> Option<(Combined<T>, History)> {
+fn fold<T: Editable>(versions: &Versions<'_>, values: &[T]) -> Option<(CombinedValue<T>, History)> {
     let single = |(version, value): (&Sibling<&Value>, &T)| {
         Some((
-            Combined { value: value.clone(), conflicts: BTreeSet::new(), has_rivals: false },
+            CombinedValue { value: value.clone(), conflicts: BTreeSet::new(), has_rivals: false },
             History::of(*version)?,
         ))
     };
@@ -95,22 +95,22 @@ fn fold<T: Editable>(versions: &Versions<'_>, values: &[T]) -> Option<(Combined<
 fn merge_pair<T: Editable>(
     (ours, our_history): (&T, &History),
     (theirs, their_history): (&T, &History),
-) -> Combined<T> {
+) -> CombinedValue<T> {
     let (mut by_us, mut by_them) = (our_history.unseen_by(their_history), their_history.unseen_by(our_history));
     // Creating the same object on two nodes, as one import does, changes nothing on either.
     let is_twin = !our_history.creations().is_empty() && our_history.creations() == their_history.creations();
     if !is_twin && ours.identity() != theirs.identity() {
         // Our object keeps the name. Edits of the other can only restrict it.
-        by_them.0.retain(|unit| !unit.is_creation() && *unit != Unit::ALL);
-        let merged = combine(ours, theirs, Rivals::Ours, &mut |_, unit| {
+        by_them.0.retain(|unit| !unit.is_creation() && *unit != MergeUnit::ALL);
+        let merged = combine(ours, theirs, ConflictPolicy::Ours, &mut |_, unit| {
             if by_them.touch(unit) { Side::Both } else { Side::Ours }
         });
-        return Combined { conflicts: changed_fields(ours, theirs), ..merged };
+        return CombinedValue { conflicts: changed_fields(ours, theirs), ..merged };
     }
     for units in [&mut by_us, &mut by_them] {
         units.0.retain(|unit| !(is_twin && unit.is_creation()));
     }
-    combine(ours, theirs, Rivals::Distrust, &mut |_, unit| match (by_us.touch(unit), by_them.touch(unit)) {
+    combine(ours, theirs, ConflictPolicy::Distrust, &mut |_, unit| match (by_us.touch(unit), by_them.touch(unit)) {
         (true, false) => Side::Ours,
         (false, true) => Side::Theirs,
         _ => Side::Both,
@@ -124,7 +124,7 @@ fn merge<T: Editable>(versions: &Versions<'_>) -> Option<Merge> {
     let Some((merged, _)) = fold(versions, &values).filter(|_| !mutants::on(Mutant::LatestEditWins)) else {
         return Some(Merge { value: None, conflicts: differences(), is_withheld: false });
     };
-    let (Combined { mut value, mut conflicts, has_rivals }, former) = (merged, versions.last()?.value);
+    let (CombinedValue { mut value, mut conflicts, has_rivals }, former) = (merged, versions.last()?.value);
     let is_usable = is_usable(&value, &Vec::from_iter(&values)) && Value::edit(&value, former).is_ok();
     if !is_usable {
         conflicts = differences();
@@ -136,7 +136,7 @@ fn merge<T: Editable>(versions: &Versions<'_>) -> Option<Merge> {
         }
         value.withhold();
     }
-    let value = Value::edit(&value, former).unwrap_or_else(|_| Value::from_bytes(&codec::bytes_of(&value)));
+    let value = Value::edit(&value, former).unwrap_or_else(|_| Value::from_bytes(&codec::to_cbor(&value)));
     Some(Merge { value: Some(value), conflicts, is_withheld })
 }
 
@@ -152,24 +152,24 @@ pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Opti
 fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, dot: Dot) -> Option<Value> {
     let (mut new, values) = (decode::<T>(value)?, decode_all::<T>(versions).unwrap_or_default());
     // Keeping the merged value of a conflict is a choice too, which a concurrent resolution must not override.
-    let resolve = |(merged, history): (Combined<T>, History)| {
-        let resolved = Units(
-            merged.conflicts.iter().filter(|_| merged.value == new).map(|field| Unit::of(field, None)).collect(),
+    let resolve = |(merged, history): (CombinedValue<T>, History)| {
+        let resolved = UnitSet(
+            merged.conflicts.iter().filter(|_| merged.value == new).map(|field| MergeUnit::of(field, None)).collect(),
         );
         (merged.value, history.record(&resolved, dot))
     };
     let base = fold(versions, &values).map(resolve).or_else(|| {
         let writes = Vec::from_iter(versions.iter().map(|version| version.dot));
-        Some((values.last()?.clone(), History::new(context, Unit::ALL, &writes)))
+        Some((values.last()?.clone(), History::new(context, MergeUnit::ALL, &writes)))
     });
     let base = base.or_else(|| Some((new.initial().filter(|_| context.is_empty())?, History::default())));
     let history = match base.filter(|(base, _)| base.identity() == new.identity()) {
         Some((base, history)) => history.record(&changed_units(&base, &new), dot),
         // The removal left no history, so this write also stands for it.
-        None if new.initial().is_some() => History::new(context, Unit::ALL, &[dot]),
+        None if new.initial().is_some() => History::new(context, MergeUnit::ALL, &[dot]),
         None => {
             new.clear_identity();
-            History::new(context, Unit::creation(&codec::bytes_of(&new)), &[dot])
+            History::new(context, MergeUnit::creation(&codec::to_cbor(&new)), &[dot])
         }
     };
     Some(history.attach(value, dot))
@@ -183,7 +183,8 @@ fn prefer<T: Editable>(versions: &Versions<'_>, version: &Value) -> Option<Value
     // A field may become safe only after another one.
     for next in fields.iter().chain(&fields) {
         let mut choose = |field: &str, _| if field == next { Side::Theirs } else { Side::Ours };
-        let Combined { value, has_rivals, .. } = combine(&result, &merged.value, Rivals::Ours, &mut choose);
+        let CombinedValue { value, has_rivals, .. } =
+            combine(&result, &merged.value, ConflictPolicy::Ours, &mut choose);
         if !has_rivals && is_usable(&value, &Vec::from_iter(&values)) {
             result = value;
         }

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::Reader;
 use super::field::Field;
-use super::files::{Document, Kind};
+use super::files::{Document, FileKind};
 use crate::MAX_USERS;
 
 /// The maximum number of subjects that are specific to one user and one app.
@@ -20,19 +20,19 @@ impl Reader {
         // The lowercase names of users with a second factor that is not imported. MySQL ignores the case of names.
         let mut lost = BTreeSet::new();
         for document in
-            documents.iter().filter(|document| !matches!(document.kind, Kind::Users | Kind::Configuration))
+            documents.iter().filter(|document| !matches!(document.kind, FileKind::Users | FileKind::Configuration))
         {
             self.each(document.root().get(document.kind.key())?.items(), |reader, row| {
                 let name = row.get("username")?.required()?;
                 let Some(&user) = reader.users.get(name) else {
-                    lost.extend((document.kind != Kind::Identifiers).then(|| name.to_lowercase()));
+                    lost.extend((document.kind != FileKind::Identifiers).then(|| name.to_lowercase()));
                     reader
                         .note(row.location_of(name), "the entry is ignored, because the users file has no such user");
                     return Ok(());
                 };
                 match document.kind {
-                    Kind::Identifiers => reader.read_identifier(row, user, &mut app_subjects),
-                    Kind::Totp => reader.read_totp(row, user),
+                    FileKind::Identifiers => reader.read_identifier(row, user, &mut app_subjects),
+                    FileKind::Totp => reader.read_totp(row, user),
                     _ if row.get("clone_warning")?.flag()? => {
                         lost.insert(name.to_lowercase());
                         let problem = "a WebAuthn credential is not imported, because Authelia marked it as cloned";

@@ -25,7 +25,7 @@ const SECTIONS: [&str; 18] = [
 
 /// What a file contains.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum FileKind {
     Users,
     Identifiers,
     Totp,
@@ -33,15 +33,15 @@ pub enum Kind {
     Configuration,
 }
 
-impl Kind {
+impl FileKind {
     /// The top-level key that identifies the file.
     pub fn key(self) -> &'static str {
         match self {
-            Kind::Users => "users",
-            Kind::Identifiers => "identifiers",
-            Kind::Totp => "totp_configurations",
-            Kind::WebAuthn => "webauthn_credentials",
-            Kind::Configuration => "",
+            FileKind::Users => "users",
+            FileKind::Identifiers => "identifiers",
+            FileKind::Totp => "totp_configurations",
+            FileKind::WebAuthn => "webauthn_credentials",
+            FileKind::Configuration => "",
         }
     }
 }
@@ -54,7 +54,7 @@ pub struct Text<'a> {
 
 /// A parsed file.
 pub struct Document<'a> {
-    pub kind: Kind,
+    pub kind: FileKind,
     name: &'a str,
     node: Node<'a>,
 }
@@ -148,11 +148,11 @@ impl Text<'_> {
         if keys().any(|key| key.split_once('.').is_some_and(|(section, _)| SECTIONS.contains(&section))) {
             return Err(note(self.name, "keys with dots are not supported: write them as nested mappings"));
         }
-        let kinds = [Kind::Users, Kind::Identifiers, Kind::Totp, Kind::WebAuthn].into_iter();
-        let mut kinds: Vec<Kind> = kinds.filter(|kind| node.get(kind.key()).is_some()).collect();
+        let kinds = [FileKind::Users, FileKind::Identifiers, FileKind::Totp, FileKind::WebAuthn].into_iter();
+        let mut kinds: Vec<FileKind> = kinds.filter(|kind| node.get(kind.key()).is_some()).collect();
         if keys().any(|key| SECTIONS.contains(&key)) {
             check_configuration_size(self.name, &self.yaml)?;
-            kinds.push(Kind::Configuration);
+            kinds.push(FileKind::Configuration);
         }
         let problem = match kinds[..] {
             [kind] => return Ok(Document { kind, name: self.name, node }),

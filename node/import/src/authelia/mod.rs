@@ -21,7 +21,7 @@ use symbolon_api::import::{ImportedApp, ImportedGroup, ImportedUser, Note};
 
 use self::access::Access;
 use self::field::Field;
-use self::files::{Config, Document, Kind};
+use self::files::{Config, Document, FileKind};
 use crate::{File, MAX_BYTES, MAX_ERRORS, Parsed, Source, note, sniff};
 
 /// The maximum number of OpenID Connect clients, of access control rules, and of domains in those rules.
@@ -60,10 +60,10 @@ struct Reader {
 impl Reader {
     fn read(&mut self, documents: &[Document<'_>]) -> Result<(), Note> {
         let of_kind = |kind| documents.iter().filter(move |document| document.kind == kind);
-        let config = Config(of_kind(Kind::Configuration).map(Document::root).collect());
+        let config = Config(of_kind(FileKind::Configuration).map(Document::root).collect());
         self.check_complete(&config, |kind| of_kind(kind).next().is_some())?;
         let claims = self.custom_claims(&config)?;
-        for document in of_kind(Kind::Users) {
+        for document in of_kind(FileKind::Users) {
             self.read_users(document.root().get("users")?, &claims)?;
         }
         self.read_clients(&config)?;
@@ -79,9 +79,9 @@ impl Reader {
     }
 
     /// Reports each file that the import needs but was not given.
-    fn check_complete(&mut self, config: &Config<'_>, has: impl Fn(Kind) -> bool) -> Result<(), Note> {
+    fn check_complete(&mut self, config: &Config<'_>, has: impl Fn(FileKind) -> bool) -> Result<(), Note> {
         let ldap = config.get(&["authentication_backend", "ldap"])?;
-        match (has(Kind::Users), ldap.is_set()) {
+        match (has(FileKind::Users), ldap.is_set()) {
             (false, true) => {
                 let problem = "Authelia reads its users from an LDAP directory, so there is no users file: write one \
                      from the directory, as the migration guide describes";
@@ -93,10 +93,10 @@ impl Reader {
         }
         let has_clients = !config.get(&clients::oidc("clients"))?.items().is_empty();
         let exports = [
-            (Kind::Identifiers, has_clients, "identifiers", "apps would see every user as a new one"),
-            (Kind::Totp, !config.get(&["totp", "disable"])?.flag()?, "totp", "users would lose a second factor"),
+            (FileKind::Identifiers, has_clients, "identifiers", "apps would see every user as a new one"),
+            (FileKind::Totp, !config.get(&["totp", "disable"])?.flag()?, "totp", "users would lose a second factor"),
             (
-                Kind::WebAuthn,
+                FileKind::WebAuthn,
                 !config.get(&["webauthn", "disable"])?.flag()?,
                 "webauthn",
                 "users would lose a second factor",
@@ -112,12 +112,12 @@ impl Reader {
             );
             self.errors.push(note(ALL_FILES, problem));
         }
-        if !has(Kind::Configuration) {
+        if !has(FileKind::Configuration) {
             let problem = "the configuration is missing, so no apps are imported, and users whose second factor is Duo \
                  can sign in with their password alone: add configuration.yml";
             self.note(ALL_FILES, problem);
         }
-        if !has(Kind::Configuration) && !has(Kind::Identifiers) {
+        if !has(FileKind::Configuration) && !has(FileKind::Identifiers) {
             let problem = "the identifiers are missing, so OpenID Connect apps will see every user as a new one: run \
                  `authelia storage user identifiers export` and add its file before you import";
             self.note(ALL_FILES, problem);

@@ -44,14 +44,14 @@ pub enum Value<'a> {
 
 /// A node with the size and height that it has once its aliases are expanded.
 #[derive(Clone)]
-struct Measured<'a> {
+struct SizedNode<'a> {
     node: Node<'a>,
     bytes: usize,
     height: usize,
 }
 
 /// A list or mapping whose end has not been reached.
-struct Open<'a> {
+struct OpenCollection<'a> {
     line: usize,
     anchor: usize,
     is_map: bool,
@@ -68,8 +68,8 @@ pub fn parse<'a>(name: &str, text: &'a str) -> Result<Node<'a>, Note> {
 }
 
 fn build(text: &str) -> Result<Node<'_>, Fault> {
-    let mut open: Vec<Open<'_>> = Vec::new();
-    let mut anchors: BTreeMap<usize, Measured<'_>> = BTreeMap::new();
+    let mut open: Vec<OpenCollection<'_>> = Vec::new();
+    let mut anchors: BTreeMap<usize, SizedNode<'_>> = BTreeMap::new();
     let mut root = Node { line: 1, value: Value::Null("") };
     let mut alias_budget = ALIAS_BYTES + ALIAS_FACTOR * text.len();
     for (count, event) in Parser::new_from_str(text).enumerate() {
@@ -84,7 +84,14 @@ fn build(text: &str) -> Result<Node<'_>, Fault> {
             Event::SequenceStart(..) | Event::MappingStart(..) if open.len() == MAX_DEPTH => return Err(too_deep()),
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
                 let is_map = matches!(event, Event::MappingStart(..));
-                open.push(Open { line, anchor, is_map, children: Vec::new(), bytes: NODE_BYTES, height: 1 });
+                open.push(OpenCollection {
+                    line,
+                    anchor,
+                    is_map,
+                    children: Vec::new(),
+                    bytes: NODE_BYTES,
+                    height: 1,
+                });
                 continue;
             }
             Event::SequenceEnd | Event::MappingEnd => match open.pop() {
@@ -119,17 +126,17 @@ fn build(text: &str) -> Result<Node<'_>, Fault> {
     Ok(root)
 }
 
-fn scalar(line: usize, text: Cow<'_, str>, style: ScalarStyle, has_tag: bool) -> Measured<'_> {
+fn scalar(line: usize, text: Cow<'_, str>, style: ScalarStyle, has_tag: bool) -> SizedNode<'_> {
     let bytes = NODE_BYTES + text.len();
     let null = ["", "~", "null", "Null", "NULL"].into_iter().find(|null| *null == text);
     let value = null.filter(|_| style == ScalarStyle::Plain && !has_tag).map_or(Value::Text(text), Value::Null);
-    Measured { node: Node { line, value }, bytes, height: 0 }
+    SizedNode { node: Node { line, value }, bytes, height: 0 }
 }
 
-impl<'a> Open<'a> {
-    fn close(self) -> Result<Measured<'a>, Fault> {
+impl<'a> OpenCollection<'a> {
+    fn close(self) -> Result<SizedNode<'a>, Fault> {
         let value = if self.is_map { mapping(self.children)? } else { Value::List(self.children.into()) };
-        Ok(Measured { node: Node { line: self.line, value }, bytes: self.bytes, height: self.height })
+        Ok(SizedNode { node: Node { line: self.line, value }, bytes: self.bytes, height: self.height })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::model::{User, filled};
+use super::model::{User, non_empty};
 use super::{Context, Report};
 
 pub type Attributes = BTreeMap<String, Vec<String>>;
@@ -93,8 +93,8 @@ impl<'a> Field<'a> {
         }
     }
 
-    pub fn of(self, user: &User) -> Vec<String> {
-        let text = |value: &Option<String>| filled(value.as_ref()).map(str::to_owned);
+    pub fn values_for(self, user: &User) -> Vec<String> {
+        let text = |value: &Option<String>| non_empty(value.as_ref()).map(str::to_owned);
         Vec::from_iter(match self {
             Field::Attribute(name) => return user.attributes.all(name),
             Field::Property("id") => text(&user.id),

@@ -9,7 +9,7 @@ use symbolon_api::import::{ImportedApp, ImportedScope};
 
 use super::files::{Export, MASTER};
 use super::mappers::AppMappings;
-use super::model::{Client, OPENID, User, filled, is_placeholder};
+use super::model::{Client, OPENID, User, is_placeholder, non_empty};
 use super::roles::is_management_client;
 use super::verdict::{CHECK_UNUSED, Difference, Outcome, Verdict};
 use super::{Context, Report, redirects};
@@ -323,19 +323,19 @@ impl Converter<'_, '_> {
     fn addresses(&mut self) {
         let (client, attributes) = (self.client, &self.client.attributes);
         // Built-in names are translation keys, such as `${client_account}`.
-        let name = filled(client.name.as_ref()).filter(|name| !name.starts_with("${"));
+        let name = non_empty(client.name.as_ref()).filter(|name| !name.starts_with("${"));
         self.set("client_name", name.unwrap_or(&client.client_id));
         if self.has_code_flow() {
             self.redirect_uris();
         }
-        if filled(client.admin_url.as_ref()).is_some() && attributes.get("backchannel.logout.url").is_none() {
+        if non_empty(client.admin_url.as_ref()).is_some() && attributes.get("backchannel.logout.url").is_none() {
             self.differs(
                 "the admin URL receives no logout requests",
                 "set backchannel_logout_uri if the app needs them",
             );
         }
         let links = [
-            ("client_uri", filled(client.base_url.as_ref())),
+            ("client_uri", non_empty(client.base_url.as_ref())),
             ("logo_uri", attributes.get("logoUri")),
             ("policy_uri", attributes.get("policyUri")),
             ("tos_uri", attributes.get("tosUri")),

@@ -17,7 +17,7 @@ const MAX_AUDIENCE_BYTES: usize = 2 << 10;
 
 /// What the users and groups mean for claims. Each map has the location of one example, by attribute or property.
 #[derive(Default)]
-pub struct Facts {
+pub struct RealmFacts {
     /// Attributes that lost values to a limit.
     pub truncated: BTreeMap<String, String>,
     /// Properties whose value the import changes.
@@ -38,7 +38,7 @@ fn json_bytes<'v>(values: impl IntoIterator<Item = &'v str>) -> usize {
     values.into_iter().map(|value| value.len() + r#""","#.len()).sum()
 }
 
-impl Facts {
+impl RealmFacts {
     pub fn measure<'v>(&mut self, name: &str, values: impl Iterator<Item = &'v str>) {
         let largest = self.bytes.entry(name.to_owned()).or_default();
         *largest = json_bytes(values).max(*largest);
@@ -60,7 +60,7 @@ impl Facts {
             }
         }
         for field in &context.mappings.stored {
-            let own = field.of(user);
+            let own = field.values_for(user);
             let inherited =
                 BTreeSet::from_iter(groups.iter().map(|it| it.values(*field)).filter(|it| !it.is_empty()));
             let all = BTreeSet::from_iter(inherited.iter().flatten().chain(&own));

@@ -9,7 +9,7 @@ use symbolon_api::import::{ImportedPasskey, ImportedTotp, ImportedUser};
 use zeroize::Zeroizing;
 
 use super::Report;
-use super::model::{Config, Credential, Realm, User, filled, is_placeholder};
+use super::model::{Config, Credential, Realm, User, is_placeholder, non_empty};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -167,11 +167,11 @@ fn passkey(realm: &Realm, user: &User, credential: &Credential, second_factor: b
     let rp_id =
         if second_factor { &realm.web_authn_policy_rp_id } else { &realm.web_authn_policy_passwordless_rp_id };
     Some(ImportedPasskey {
-        name: filled(credential.user_label.as_ref()).unwrap_or("Passkey").to_owned(),
+        name: non_empty(credential.user_label.as_ref()).unwrap_or("Passkey").to_owned(),
         credential_id: URL_SAFE_NO_PAD.encode(decode(&data.credential_id?)?),
         public_key: URL_SAFE_NO_PAD.encode(decode(&data.credential_public_key?)?),
-        user_handle: URL_SAFE_NO_PAD.encode(filled(user.id.as_ref())?),
-        rp_id: filled(rp_id.as_ref()).map(str::to_owned),
+        user_handle: URL_SAFE_NO_PAD.encode(non_empty(user.id.as_ref())?),
+        rp_id: non_empty(rp_id.as_ref()).map(str::to_owned),
         second_factor,
         synced: false,
     })

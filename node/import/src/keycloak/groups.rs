@@ -8,7 +8,7 @@ use symbolon_api::import::ImportedGroup;
 use super::attributes::{Field, limited};
 use super::clients::is_imported;
 use super::files::Export;
-use super::model::{Client, Group, User, filled};
+use super::model::{Client, Group, User, non_empty};
 use super::roles::{RoleId, RoleSet, ids};
 use super::scopes::Scopes;
 use super::{Context, Report};
@@ -120,7 +120,7 @@ impl<'a> Context<'a> {
             report.note(&location, "group attributes that no mapper sends to an app are not imported");
         }
         let mut profile = Map::new();
-        if let Some(description) = filled(group.description.as_ref()) {
+        if let Some(description) = non_empty(group.description.as_ref()) {
             profile.insert("description".into(), description.replace(char::is_control, " ").into());
         }
         let mut attributes = self.mapped_attributes(|field| node.values(field));

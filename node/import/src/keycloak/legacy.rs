@@ -29,7 +29,7 @@ const NEVER_MAPPED: [&str; 9] = [
 ];
 
 /// What a custom claim is a copy of.
-pub enum Copied {
+pub enum CopiedClaim {
     Field { name: String, is_list: bool },
     Roles { client: Option<String>, prefix: String },
     Groups { full_path: bool },
@@ -38,7 +38,7 @@ pub enum Copied {
 #[derive(Default)]
 pub struct Legacy {
     /// By claim name.
-    pub claims: BTreeMap<String, Copied>,
+    pub claims: BTreeMap<String, CopiedClaim>,
     /// The fields that concern claims. The records are in the same order as those of the current translation.
     pub records: Records,
 }
@@ -70,19 +70,20 @@ pub fn mappers<'a>(realm: &'a Realm, scopes: &Scopes<'a>, client: &'a Client) ->
     all.filter(|mapper| switches.iter().any(|name| mapper.config.flag(name) != Some(false))).collect()
 }
 
-fn copied(mapper: &Mapper) -> Option<(String, Copied)> {
+fn copied(mapper: &Mapper) -> Option<(String, CopiedClaim)> {
     let config = &mapper.config;
     let [claim] = <[String; 1]>::try_from(levels(config.get("claim.name")?)).ok()?;
     let text = |name: &str| config.get(name).map(str::to_owned);
     let prefix = |kind: &str| text(&format!("usermodel.{kind}RoleMapping.rolePrefix")).unwrap_or_default();
     let source = match mapper.kind() {
-        "group-membership" => Copied::Groups { full_path: config.is_on("full.path") },
-        "usermodel-realm-role" => Copied::Roles { client: None, prefix: prefix("realm") },
-        "usermodel-client-role" => {
-            Copied::Roles { client: Some(text("usermodel.clientRoleMapping.clientId")?), prefix: prefix("client") }
-        }
+        "group-membership" => CopiedClaim::Groups { full_path: config.is_on("full.path") },
+        "usermodel-realm-role" => CopiedClaim::Roles { client: None, prefix: prefix("realm") },
+        "usermodel-client-role" => CopiedClaim::Roles {
+            client: Some(text("usermodel.clientRoleMapping.clientId")?),
+            prefix: prefix("client"),
+        },
         "usermodel-attribute" | "usermodel-property" if config.get("jsonType.label") != Some("JSON") => {
-            Copied::Field { name: text("user.attribute")?, is_list: config.is_on("multivalued") }
+            CopiedClaim::Field { name: text("user.attribute")?, is_list: config.is_on("multivalued") }
         }
         _ => return None,
     };
@@ -118,7 +119,8 @@ impl Legacy {
             legacy.records.groups.push(ImportedGroup { profile, ..ImportedGroup::default() });
         }
         for user in export.all_users().filter(|user| user.service_account_client_id.is_none()) {
-            let profile = legacy.profile(&expand(&graph, user.roles()), &|name| Field::named(name).of(user), None);
+            let profile =
+                legacy.profile(&expand(&graph, user.roles()), &|name| Field::named(name).values_for(user), None);
             legacy.records.users.push(ImportedUser { profile, ..ImportedUser::default() });
         }
         legacy
@@ -133,12 +135,12 @@ impl Legacy {
         let of_client = |client: Option<&str>, prefix: &str| {
             Vec::from_iter(roles.iter().filter(|role| role.0 == client).map(|role| format!("{prefix}{}", role.1)))
         };
-        let values = |source: &Copied| match source {
-            Copied::Field { name, is_list } => {
+        let values = |source: &CopiedClaim| match source {
+            CopiedClaim::Field { name, is_list } => {
                 field(name).into_iter().take(if *is_list { MAX_VALUES } else { 1 }).collect()
             }
-            Copied::Roles { client, prefix } => of_client(client.as_deref(), prefix),
-            Copied::Groups { full_path } => {
+            CopiedClaim::Roles { client, prefix } => of_client(client.as_deref(), prefix),
+            CopiedClaim::Groups { full_path } => {
                 Vec::from_iter(group.map(|it| if *full_path { it.path.clone() } else { it.group.name.clone() }))
             }
         };

@@ -12,7 +12,7 @@ use super::mapping::{CLIENT_PLACEHOLDER, Mapping, Origin};
 use super::model::{Client, Config, Mapper, OPENID};
 use super::redirects;
 use super::roles::{RoleGraph, RoleId, RoleSet};
-use super::scopes::{Assigned, Scopes};
+use super::scopes::{AssignedScope, Scopes};
 use super::verdict::{ACCESS, ALL_TOKENS, CHECK_UNUSED, Difference, ID, INTROSPECTION, Tokens, USERINFO};
 
 /// Mappers of protocol claims, which a node sets itself.
@@ -51,7 +51,8 @@ impl<'a> Mappings<'a> {
         let has_organizations = !export.realm.organizations.is_empty();
         for client in export.realm.clients.iter().filter(|client| is_imported(export, client)) {
             let app = AppMappings::default();
-            let app = Translator { client, roles, group_attributes, has_organizations, app }.run(&scopes.of(client));
+            let app = Translator { client, roles, group_attributes, has_organizations, app }
+                .run(&scopes.assigned_to(client));
             let attributes = app.list.iter().filter(|mapping| mapping.source == Origin::Attribute);
             mappings.stored.extend(attributes.filter_map(|mapping| mapping.field));
             mappings.apps.insert(&client.client_id, app);
@@ -101,7 +102,7 @@ impl Mapper {
 }
 
 /// The mappings for a mapper, or the reason why it has none.
-type Translated<'a> = Result<Vec<Mapping<'a>>, &'static str>;
+type TranslationResult<'a> = Result<Vec<Mapping<'a>>, &'static str>;
 
 struct Translator<'a, 'r> {
     client: &'a Client,
@@ -112,7 +113,7 @@ struct Translator<'a, 'r> {
 }
 
 impl<'a> Translator<'a, '_> {
-    fn run(mut self, scopes: &[Assigned<'a>]) -> AppMappings<'a> {
+    fn run(mut self, scopes: &[AssignedScope<'a>]) -> AppMappings<'a> {
         let client = self.client;
         let shared =
             scopes.iter().flat_map(|scope| scope.definition.protocol_mappers.iter().map(move |it| (it, Some(scope))));
@@ -128,7 +129,7 @@ impl<'a> Translator<'a, '_> {
         for (mapper, scope) in mappers {
             let base = Mapping {
                 claim: mapper.config.get("claim.name").map(str::to_owned),
-                scope: scope.filter(|scope| !scope.is_inlined()).map(Assigned::name),
+                scope: scope.filter(|scope| !scope.is_inlined()).map(AssignedScope::name),
                 is_unconditional: scope.is_none_or(|scope| scope.is_unconditional),
                 targets: mapper.targets(client),
                 ..Mapping::default()
@@ -164,13 +165,13 @@ impl<'a> Translator<'a, '_> {
             self.app.differences.push(mapping.differs("it is not inherited from groups", "set it on each user"));
         }
         let is_full = self.app.list.len() == MAX_MAPPINGS;
-        match mapping.flaw().or(is_full.then_some("the app has too many mappers")) {
+        match mapping.validation_error().or(is_full.then_some("the app has too many mappers")) {
             Some(reason) => self.omit(mapper, &mapping, reason),
             None => self.app.list.push(mapping),
         }
     }
 
-    fn translate(&mut self, mapper: &'a Mapper, base: Mapping<'a>) -> Translated<'a> {
+    fn translate(&mut self, mapper: &'a Mapper, base: Mapping<'a>) -> TranslationResult<'a> {
         let (config, kind) = (&mapper.config, mapper.kind());
         let named = |claim: &str| Mapping { claim: Some(claim.to_owned()), ..base.clone() };
         Ok(match kind {
@@ -217,7 +218,7 @@ impl<'a> Translator<'a, '_> {
     }
 
     /// Translates a mapper that writes a value to the claim in its settings.
-    fn value(&self, mapper: &'a Mapper, base: Mapping<'a>) -> Translated<'a> {
+    fn value(&self, mapper: &'a Mapper, base: Mapping<'a>) -> TranslationResult<'a> {
         let (config, claim) = (&mapper.config, base.claim.clone().unwrap_or_default());
         let mut mappings = match mapper.kind() {
             "usermodel-attribute" | "usermodel-property" => match field(mapper) {
@@ -282,7 +283,7 @@ impl<'a> Translator<'a, '_> {
         }
     }
 
-    fn role_claim(&self, mapper: &Mapper, base: Mapping<'a>) -> Translated<'a> {
+    fn role_claim(&self, mapper: &Mapper, base: Mapping<'a>) -> TranslationResult<'a> {
         if mapper.config.switch("multivalued") != Some(true) {
             return Err("it is not multivalued, so Keycloak sends an arbitrary one of the roles");
         }

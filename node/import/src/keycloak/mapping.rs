@@ -93,7 +93,7 @@ impl Mapping<'_> {
     }
 
     /// Why a node would refuse the mapping, and with it the whole import.
-    pub fn flaw(&self) -> Option<&'static str> {
+    pub fn validation_error(&self) -> Option<&'static str> {
         let (path, top) = (self.path(), self.top_level());
         let texts = [
             (&self.claim, MAX_CLAIM_BYTES),

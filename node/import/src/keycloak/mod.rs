@@ -29,7 +29,7 @@ use serde_json::Value;
 use symbolon_api::import::{ImportOptions, Note, Records};
 
 use self::files::Export;
-use self::model::{Named, filled};
+use self::model::{NamedEntry, non_empty};
 pub use self::rename::rename_client_references;
 pub use self::repair::{Edit, Record, Repair};
 pub use self::verdict::{Comparison, Difference, Outcome, Verdict};
@@ -131,7 +131,7 @@ struct Context<'a> {
 struct Report {
     notes: Vec<Note>,
     errors: Vec<Note>,
-    facts: comparison::Facts,
+    facts: comparison::RealmFacts,
 }
 
 impl Report {
@@ -175,7 +175,7 @@ fn report_settings(export: &Export<'_>, report: &mut Report) {
         (realm.repeats_key, "a JSON key is repeated: as in Keycloak, only its last value is used"),
         (true, "users added later get no default roles, such as offline_access: grant them through a group"),
         (realm.registration_allowed == Some(true), "self-registration is not imported: use invitation links"),
-        (filled(realm.password_policy.as_ref()).is_some(), "the password policy is not imported: set it again"),
+        (non_empty(realm.password_policy.as_ref()).is_some(), "the password policy is not imported: set it again"),
         (realm.smtp_server.get("host").is_some(), "the mail server is not imported: configure it again"),
         (!realm.default_groups.is_empty(), "default groups for new users are not imported: set them on invitations"),
     ];
@@ -183,7 +183,7 @@ fn report_settings(export: &Export<'_>, report: &mut Report) {
         report.note(file, message);
     }
     let stores = realm.components.as_ref().and_then(|all| all.get("org.keycloak.storage.UserStorageProvider"));
-    let lists: [(&str, &[Named], &str); 5] = [
+    let lists: [(&str, &[NamedEntry], &str); 5] = [
         ("OAuth client", &realm.oauth_clients, "move it to the list clients"),
         ("identity provider", &realm.identity_providers, "add it as an upstream provider"),
         ("user federation provider", stores.map_or(&[], |stores| stores), "connect the directory again"),

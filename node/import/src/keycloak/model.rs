@@ -35,7 +35,7 @@ pub struct Realm {
     pub clients: List<Client>,
     /// Clients in Keycloak's first format, which it still reads.
     pub applications: List<Client>,
-    pub oauth_clients: List<Named>,
+    pub oauth_clients: List<NamedEntry>,
     pub client_scopes: Option<List<ClientScope>>,
     /// Client scopes before Keycloak 4.
     pub client_templates: List<ClientScope>,
@@ -63,9 +63,9 @@ pub struct Realm {
     pub web_authn_policy_rp_id: Option<String>,
     pub web_authn_policy_passwordless_rp_id: Option<String>,
     pub smtp_server: Config,
-    pub identity_providers: List<Named>,
-    pub organizations: List<Named>,
-    pub components: Option<BTreeMap<String, List<Named>>>,
+    pub identity_providers: List<NamedEntry>,
+    pub organizations: List<NamedEntry>,
+    pub components: Option<BTreeMap<String, List<NamedEntry>>>,
     pub client_policies: Option<ClientPolicies>,
     /// Present only in the export of a single client.
     pub client_id: Option<String>,
@@ -95,7 +95,7 @@ impl Realm {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Named {
+pub struct NamedEntry {
     pub alias: Option<String>,
     pub name: Option<String>,
     pub enabled: Option<Value>,
@@ -104,7 +104,7 @@ pub struct Named {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct ClientPolicies {
-    pub policies: List<Named>,
+    pub policies: List<NamedEntry>,
 }
 
 /// Role names by client ID.
@@ -129,7 +129,7 @@ pub struct User {
     pub application_roles: ClientRoles,
     pub groups: List<String>,
     pub federation_link: Option<String>,
-    pub federated_identities: List<Named>,
+    pub federated_identities: List<NamedEntry>,
     pub service_account_client_id: Option<String>,
 }
 
@@ -344,7 +344,7 @@ impl Config {
     /// All values that are not empty, as strings.
     pub fn all(&self, name: &str) -> Vec<String> {
         let text = |value: &Value| match value {
-            Value::String(text) => filled(Some(text)).map(str::to_owned),
+            Value::String(text) => non_empty(Some(text)).map(str::to_owned),
             Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
             _ => None,
         };
@@ -365,7 +365,7 @@ impl Config {
 }
 
 /// The text, unless it is blank.
-pub fn filled(text: Option<&String>) -> Option<&str> {
+pub fn non_empty(text: Option<&String>) -> Option<&str> {
     text.map(String::as_str).filter(|text| !text.trim().is_empty())
 }
 

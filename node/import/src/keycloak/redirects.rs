@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use url::{Host, Url};
 
-use super::model::{Client, filled};
+use super::model::{Client, non_empty};
 
 /// The node's limits for one list.
 const MAX_URIS: usize = 128;
@@ -74,7 +74,7 @@ fn without_open_port(entry: String) -> String {
 
 /// Resolves a path against the client's root URL.
 pub fn absolute(client: &Client, url: &str) -> String {
-    match filled(client.root_url.as_ref()) {
+    match non_empty(client.root_url.as_ref()) {
         Some(root) if url.starts_with('/') => format!("{}{url}", root.trim_end_matches('/')),
         _ => url.to_owned(),
     }

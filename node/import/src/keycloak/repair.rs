@@ -11,7 +11,7 @@ use symbolon_api::import::Records;
 
 use super::attributes::{CLIENT_ROLES, Field, REALM_ROLES};
 use super::defaults::OFFLINE;
-use super::legacy::{Copied, Legacy};
+use super::legacy::{CopiedClaim, Legacy};
 use super::mapping::levels;
 use super::rename_client_references;
 use super::verdict::{ACCESS, ALL_TOKENS, ID};
@@ -91,7 +91,7 @@ impl Repair {
         rename_client_references(&mut legacy.records, new_ids);
         rename_client_references(&mut current, new_ids);
         for source in legacy.claims.values_mut() {
-            if let Copied::Roles { client: Some(client), .. } = source
+            if let CopiedClaim::Roles { client: Some(client), .. } = source
                 && let Some(new) = new_ids.get(client)
             {
                 client.clone_from(new);
@@ -131,8 +131,7 @@ impl Repair {
         let mut edit = Edit::default();
         for (claim, source) in self.legacy.claims.iter().filter(|(claim, _)| !stored["claims"][*claim].is_null()) {
             // A mapping reads a custom claim if the attribute of that name is missing.
-            let is_read =
-                matches!(source, Copied::Field { name, .. } if name == claim && stored["attributes"][name].is_null());
+            let is_read = matches!(source, CopiedClaim::Field { name, .. } if name == claim && stored["attributes"][name].is_null());
             if is_converting || !is_read {
                 edit.put("claims", claim, Value::Null);
             }
@@ -146,7 +145,7 @@ impl Repair {
         let mut edited = BTreeMap::<String, Vec<String>>::new();
         for (claim, source) in &self.legacy.claims {
             let values = texts(&stored["claims"][claim]);
-            if let Copied::Field { name, .. } = source
+            if let CopiedClaim::Field { name, .. } = source
                 && let field @ Field::Attribute(_) = Field::named(name)
                 && values != texts(&legacy["claims"][claim])
             {
@@ -169,16 +168,18 @@ impl Repair {
         let [realm_roles, client_roles] = [REALM_ROLES, CLIENT_ROLES].map(|name| set(&stored["claims"][name]));
         for (claim, source) in &self.legacy.claims {
             let (before, now) = (set(&legacy["claims"][claim]), set(&stored["claims"][claim]));
-            if matches!(source, Copied::Field { name, .. } if Field::named(name).profile_field().is_none()) {
+            if matches!(source, CopiedClaim::Field { name, .. } if Field::named(name).profile_field().is_none()) {
                 continue;
             }
             let would_return = |value: &&String| match source {
-                Copied::Roles { client, prefix } => value.strip_prefix(prefix).is_some_and(|role| match client {
-                    Some(client) => client_roles.contains(&format!("{client}:{role}")),
-                    None => realm_roles.contains(role),
-                }),
-                Copied::Field { .. } => now.is_empty(),
-                Copied::Groups { .. } => true,
+                CopiedClaim::Roles { client, prefix } => {
+                    value.strip_prefix(prefix).is_some_and(|role| match client {
+                        Some(client) => client_roles.contains(&format!("{client}:{role}")),
+                        None => realm_roles.contains(role),
+                    })
+                }
+                CopiedClaim::Field { .. } => now.is_empty(),
+                CopiedClaim::Groups { .. } => true,
             };
             if let Some(value) = before.difference(&now).find(would_return) {
                 edit.conflicts.push(format!(

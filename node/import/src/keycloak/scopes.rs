@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use symbolon_api::import::ImportedScope;
 
-use super::model::{Client, ClientScope, OPENID, Realm, filled};
+use super::model::{Client, ClientScope, OPENID, Realm, non_empty};
 use super::roles::RoleId;
 use crate::representable::STANDARD_SCOPES;
 
@@ -25,7 +25,7 @@ pub struct Scopes<'a> {
 }
 
 /// A scope of one client.
-pub struct Assigned<'a> {
+pub struct AssignedScope<'a> {
     pub definition: &'a ClientScope,
     pub is_default: bool,
     /// Whether the `scope` claim lists it.
@@ -34,7 +34,7 @@ pub struct Assigned<'a> {
     pub is_unconditional: bool,
 }
 
-impl Assigned<'_> {
+impl AssignedScope<'_> {
     /// The name in Symbolon. Keycloak also replaces spaces.
     pub fn name(&self) -> String {
         let plain = |char: char| if char.is_ascii_graphic() && !"\"\\".contains(char) { char } else { '_' };
@@ -81,12 +81,12 @@ impl<'a> Scopes<'a> {
         self.definitions.get(name).copied().filter(|scope| scope.protocol.as_deref() == Some(OPENID))
     }
 
-    pub fn of(&self, client: &Client) -> Vec<Assigned<'a>> {
+    pub fn assigned_to(&self, client: &Client) -> Vec<AssignedScope<'a>> {
         let assigned = |(name, is_default): (&str, bool)| {
             let definition = self.usable(name)?;
             let is_listed = definition.attributes.flag("include.in.token.scope") != Some(false);
             let is_unconditional = is_default && !self.scope_roles.contains_key(name);
-            Some(Assigned { definition, is_default, is_listed, is_unconditional })
+            Some(AssignedScope { definition, is_default, is_listed, is_unconditional })
         };
         client.scope_names().into_iter().filter_map(assigned).collect()
     }
@@ -94,7 +94,7 @@ impl<'a> Scopes<'a> {
     /// The records for those scopes that Symbolon does not define.
     pub fn records(&self, names: BTreeSet<String>) -> Vec<ImportedScope> {
         let record = |name: String| {
-            let description = self.definitions.get(&*name).and_then(|scope| filled(scope.description.as_ref()));
+            let description = self.definitions.get(&*name).and_then(|scope| non_empty(scope.description.as_ref()));
             ImportedScope { description: description.unwrap_or(&name).replace(char::is_control, " "), name }
         };
         names.into_iter().filter(|name| !STANDARD_SCOPES.contains(&&**name)).map(record).collect()

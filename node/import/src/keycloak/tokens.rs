@@ -7,7 +7,7 @@ use serde_json::{Map, json};
 use super::attributes::{Attributes, Field, MAX_VALUES, SERVICE_CLIENT_ID, limited};
 use super::clients::Converter;
 use super::mapping::{Mapping, Origin};
-use super::model::{User, filled};
+use super::model::{User, non_empty};
 use super::roles::{RoleSet, entry};
 use super::scopes::INTERNAL;
 use super::users::profile;
@@ -22,7 +22,7 @@ const MAX_NAME_STEM_BYTES: usize = 56;
 impl<'a> Converter<'a, '_> {
     pub fn tokens(&mut self) {
         let (attributes, realm) = (&self.client.attributes, &self.context.export.realm);
-        let default = filled(realm.default_signature_algorithm.as_ref()).unwrap_or("RS256");
+        let default = non_empty(realm.default_signature_algorithm.as_ref()).unwrap_or("RS256");
         let of_id_tokens = attributes.get("id.token.signed.response.alg").unwrap_or(default);
         self.algorithm("id_token_signed_response_alg", of_id_tokens);
         if attributes.get("access.token.signed.response.alg").unwrap_or(default) != of_id_tokens {
@@ -92,7 +92,7 @@ impl<'a> Converter<'a, '_> {
         }
         let (mut default, mut granted) = (BTreeSet::new(), BTreeSet::from(["openid".to_owned()]));
         let mut unlisted = BTreeSet::<String>::new();
-        for scope in scopes.of(client).iter().filter(|scope| !scope.is_inlined()) {
+        for scope in scopes.assigned_to(client).iter().filter(|scope| !scope.is_inlined()) {
             let name = scope.name();
             let message = if name == scope.definition.name.replace(' ', "_") {
                 scope
@@ -151,7 +151,7 @@ impl<'a> Converter<'a, '_> {
             self.set("keycloak_roles", list);
         }
         let mut by_scope = BTreeMap::new();
-        for scope in context.scopes.of(client) {
+        for scope in context.scopes.assigned_to(client) {
             let Some(roles) = context.scopes.scope_roles.get(&*scope.definition.name) else { continue };
             let roles = graph.expand(roles.iter().copied());
             if roles.iter().any(|role| hidden.contains(role) || !graph.is_representable(*role)) {
@@ -187,7 +187,7 @@ impl<'a> Converter<'a, '_> {
         let list = self.role_list(&roles, Vec::new());
         self.set("keycloak_service_roles", list);
         let fields = mapped.subject.into_iter().chain([Field::Property("id")]);
-        match fields.flat_map(|field| field.of(account)).next() {
+        match fields.flat_map(|field| field.values_for(account)).next() {
             Some(subject) => self.set("service_subject", subject),
             None => self.note("the file has no ID for the service account, so its sub is the client ID"),
         }
@@ -220,7 +220,7 @@ impl<'a> Converter<'a, '_> {
             (Origin::Attribute, _) => {
                 let field = mapping.field?;
                 let inherited = groups.effective(account).into_iter().map(|group| group.values(field));
-                let mut lists = std::iter::once(field.of(account)).chain(inherited);
+                let mut lists = std::iter::once(field.values_for(account)).chain(inherited);
                 match mapping.aggregate {
                     Some(_) => Vec::from_iter(BTreeSet::from_iter(lists.flatten())),
                     None => lists.find(|values| !values.is_empty())?,
@@ -229,7 +229,7 @@ impl<'a> Converter<'a, '_> {
             (Origin::Property, "username") => {
                 let id = self.context.options.import.map_apps.get(id).unwrap_or(id);
                 let default = format!("service-account-{}", id.to_lowercase());
-                Some(mapping.field?.of(account)).filter(|names| *names != [default])?
+                Some(mapping.field?.values_for(account)).filter(|names| *names != [default])?
             }
             (Origin::Property, "email_verified") => vec![account.email_verified.filter(|it| *it)?.to_string()],
             (Origin::Property, _) => {

@@ -7,7 +7,7 @@ use symbolon_api::import::ImportedUser;
 
 use super::attributes::{ADDRESS, Field, INHERITED_GROUPS, STANDARD_CLAIMS, limited};
 use super::credentials::{self, has_second_factor, require_link};
-use super::model::{User, filled};
+use super::model::{User, non_empty};
 use super::{Context, Report};
 
 /// Required actions that do not protect the account.
@@ -26,7 +26,7 @@ impl<'a> Context<'a> {
         for (file, users) in &self.export.users {
             let users = users.iter().enumerate();
             for (index, user) in users.filter(|(_, user)| user.service_account_client_id.is_none()) {
-                match filled(user.username.as_ref()) {
+                match non_empty(user.username.as_ref()) {
                     Some(name) => records.push(self.user(user, name, format!("{file}, user {name}"), report)),
                     None => report.error(&format!("{file}, user {}", index + 1), "the user has no username: add one"),
                 }
@@ -48,7 +48,7 @@ impl<'a> Context<'a> {
     fn user(&self, user: &'a User, name: &str, location: String, report: &mut Report) -> ImportedUser {
         let mut record = ImportedUser {
             name: name.to_owned(),
-            sub: filled(user.id.as_ref()).map(str::to_owned),
+            sub: non_empty(user.id.as_ref()).map(str::to_owned),
             profile: profile(user),
             // Keycloak also disables a user who lacks this field.
             disabled: user.enabled != Some(true),
@@ -59,7 +59,7 @@ impl<'a> Context<'a> {
             report.note(&location, "the file has no ID for this user, so apps receive a new sub");
         }
         for (client, app) in &self.mappings.apps {
-            let sub = app.subject.and_then(|field| field.of(user).into_iter().next());
+            let sub = app.subject.and_then(|field| field.values_for(user).into_iter().next());
             record.app_subjects.extend(sub.map(|sub| ((*client).to_owned(), sub)));
         }
         self.memberships(user, &mut record, report);
@@ -106,7 +106,7 @@ impl<'a> Context<'a> {
         let is_direct = |name: &&String| direct.iter().any(|group| new_names.get(&group.name) == Some(name));
         inherited
             .extend(self.options.admin_group.iter().filter(|it| record.administrator && !is_direct(it)).cloned());
-        let mut attributes = self.mapped_attributes(|field| field.of(user));
+        let mut attributes = self.mapped_attributes(|field| field.values_for(user));
         attributes.extend(self.roles.attributes(&self.roles.expand(user.roles())));
         attributes.insert(INHERITED_GROUPS.into(), Vec::from_iter(inherited));
         report.facts.inspect(self, user, location);
@@ -117,7 +117,7 @@ impl<'a> Context<'a> {
     fn loses_email_sign_in(&self, user: &User, name: &str) -> bool {
         self.export.realm.login_with_email_allowed != Some(false)
             && user.email_verified != Some(true)
-            && filled(user.email.as_ref()).is_some_and(|email| !email.eq_ignore_ascii_case(name))
+            && non_empty(user.email.as_ref()).is_some_and(|email| !email.eq_ignore_ascii_case(name))
     }
 
     /// Keycloak would stop the user after the password. Symbolon would not, so the user needs a link.
@@ -171,7 +171,7 @@ impl<'a> Context<'a> {
 
 pub fn profile(user: &User) -> Map<String, Value> {
     let field = |(claim, source): &(&str, &str)| {
-        let text = Field::named(source).of(user).into_iter().next()?;
+        let text = Field::named(source).values_for(user).into_iter().next()?;
         let value = if claim.ends_with("_verified") { text.eq_ignore_ascii_case("true").into() } else { text.into() };
         Some(((*claim).to_owned(), value))
     };
@@ -183,7 +183,7 @@ pub fn profile(user: &User) -> Map<String, Value> {
         }
     }
     let name =
-        Vec::from_iter([&user.first_name, &user.last_name].into_iter().filter_map(|part| filled(part.as_ref())));
+        Vec::from_iter([&user.first_name, &user.last_name].into_iter().filter_map(|part| non_empty(part.as_ref())));
     if !name.is_empty() {
         profile.insert("name".into(), name.join(" ").into());
     }

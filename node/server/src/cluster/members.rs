@@ -1,5 +1,5 @@
-//! Queries between members about what is not part of the replicated state: sends them, and opens those of other members. The answers are made in
-//! `http/query/`.
+//! Queries between members for data that is not replicated. This module sends queries and decrypts those of other
+//! members; `http/query/` produces the responses.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -17,15 +17,15 @@ use symbolon_core::time::Wall;
 
 use crate::cluster::peer_http::QUERY_PATH;
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::{Clock, Net, NetFault, Outgoing, Payload, Ports};
+use crate::runtime::ports::{Clock, Net, NetError, Payload, PeerRequest, Ports};
 
 /// A member has this long to answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The overhead of a reply in bytes: the frame around the answer, and the kind of the query.
-const ROOM: usize = MAX_OVERHEAD_BYTES + 256;
+const REPLY_OVERHEAD_BYTES: usize = MAX_OVERHEAD_BYTES + 256;
 
 /// A client for queries to the other cluster members.
-pub struct Members {
+pub struct PeerQueryClient {
     handle: Handle,
     net: Arc<dyn Net>,
     clock: Arc<dyn Clock>,
@@ -37,7 +37,7 @@ pub struct Members {
 
 /// Why a member did not answer a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Silence {
+pub enum PeerQueryError {
     /// The member runs an older build.
     #[error("the node runs an older version that does not support this query")]
     Older,
@@ -49,12 +49,20 @@ pub enum Silence {
     Lost(String),
 }
 
-impl Members {
+impl PeerQueryClient {
     /// Creates the query client for the node with this handle and these keys.
-    pub fn new(handle: Handle, ports: &Ports, keys: &IdentityKeys) -> Members {
+    pub fn new(handle: Handle, ports: &Ports, keys: &IdentityKeys) -> PeerQueryClient {
         let replay = Mutex::new(ReplayWindow::new(FRAME_WINDOW, ports.clock.now().wall));
         let (net, clock, crypto) = (ports.net.clone(), ports.clock.clone(), ports.crypto.clone());
-        Members { handle, net, clock, crypto, signer: keys.shared_signer(), opener: keys.shared_opener(), replay }
+        PeerQueryClient {
+            handle,
+            net,
+            clock,
+            crypto,
+            signer: keys.shared_signer(),
+            opener: keys.shared_opener(),
+            replay,
+        }
     }
 
     /// All members that this node may ask.
@@ -68,12 +76,12 @@ impl Members {
     ///
     /// # Errors
     /// Why there is no answer.
-    pub async fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<Vec<u8>, Silence> {
-        let lost = |reject: Reject| Silence::Lost(format!("rejected: {reject}"));
+    pub async fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<Vec<u8>, PeerQueryError> {
+        let lost = |reject: Reject| PeerQueryError::Lost(format!("rejected: {reject}"));
         let view = self.handle.view();
         let (frame, asked) = self.party(&view).ask(member, kind, question).map_err(lost)?;
         let address = view.nodes.get(&member).map(|record| record.address.clone());
-        let request = Outgoing {
+        let request = PeerRequest {
             peer: member,
             origin: address.or_else(|| Some(view.pinned.get(&member)?.address.clone())).unwrap_or_default(),
             path: QUERY_PATH,
@@ -81,15 +89,15 @@ impl Members {
             node: view.identity.node.to_string(),
             proof: None, // The links put it in.
             timeout: TIMEOUT,
-            max_reply_bytes: MAX_ANSWER_BYTES + ROOM,
+            max_reply_bytes: MAX_ANSWER_BYTES + REPLY_OVERHEAD_BYTES,
         };
-        let frame = self.net.exchange(request).await.map_err(Silence::of)?;
+        let frame = self.net.exchange(request).await.map_err(PeerQueryError::from_fault)?;
         // The member may have been expelled while it answered.
         let view = self.handle.view();
-        self.party(&view).read_answer(member, asked, &frame).map_err(lost)?.map_err(Silence::Refused)
+        self.party(&view).read_answer(member, asked, &frame).map_err(lost)?.map_err(PeerQueryError::Refused)
     }
 
-    /// What this node knows.
+    /// A snapshot of this node's state.
     pub fn view(&self) -> Arc<View> {
         self.handle.view().clone()
     }
@@ -99,14 +107,14 @@ impl Members {
         self.clock.now().wall
     }
 
-    /// Opens what another member asks.
+    /// Decrypts and verifies another member's query.
     pub(crate) fn read(&self, frame: &[u8]) -> Result<Query, Reject> {
         let view = self.handle.view();
         let mut replay = self.replay.lock().unwrap_or_else(PoisonError::into_inner);
         self.party(&view).read(frame, &mut replay)
     }
 
-    /// Seals an answer, or a sentence that says why there is none.
+    /// Encrypts the response to a query, or an error message.
     pub(crate) fn answer(&self, query: &Query, answer: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> {
         let view = self.handle.view();
         self.party(&view).answer(query, answer)
@@ -118,17 +126,21 @@ impl Members {
     }
 }
 
-impl Silence {
+impl PeerQueryError {
     /// Whether the query was rejected for this reason.
     pub(crate) fn is_rejection(&self, reason: Reject) -> bool {
-        *self == Silence::of(NetFault { status: None, reason: Some(reason), problem: String::new() })
+        *self == PeerQueryError::from_fault(NetError { status: None, reason: Some(reason), problem: String::new() })
     }
 
-    fn of(fault: NetFault) -> Silence {
+    fn from_fault(fault: NetError) -> PeerQueryError {
         match (fault.status, fault.reason) {
-            (Some(404), _) => Silence::Older,
-            (_, Some(reason)) => Silence::Lost(format!("rejected: {reason}")),
-            (_, None) => Silence::Lost(fault.problem),
+            (Some(404), _) => PeerQueryError::Older,
+            (_, Some(reason)) => PeerQueryError::Lost(format!("rejected: {reason}")),
+            (_, None) => PeerQueryError::Lost(fault.problem),
         }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{PeerQueryClient as Members, PeerQueryError as Silence};

@@ -21,7 +21,7 @@ use crate::net::client::{Client, Trust};
 use crate::net::listeners::HEALTH_CONNECTIONS;
 use crate::net::server::{ListenError, Respond, Server, listen};
 use crate::net::urls::without_brackets;
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 use crate::runtime::task;
 
 /// How long one pod may take to identify its cluster.
@@ -133,7 +133,7 @@ impl HealthServer {
 struct WaitingResponder;
 
 impl Respond for WaitingResponder {
-    fn answer(self: Arc<Self>, request: Request<Incoming>) -> Pending<Response<Body>> {
+    fn answer(self: Arc<Self>, request: Request<Incoming>) -> BoxFuture<Response<Body>> {
         let response = if request.uri().path() == "/livez" {
             Json(json!({ "alive": true })).into_response()
         } else {

@@ -16,7 +16,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::link::Status;
 
 use crate::net::dial::{Connection, Dial, Dialler, Target};
-use crate::runtime::ports::{Net, NetFault, Outgoing, Payload, Pending};
+use crate::runtime::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
 
 /// The content type of frames (RFC 8551, section 3.2.2).
 pub const FRAME_TYPE: &str = "application/pkcs7-mime";
@@ -52,7 +52,7 @@ impl HttpNet {
 }
 
 impl Net for HttpNet {
-    fn exchange(&self, request: Outgoing) -> Pending<Result<Vec<u8>, NetFault>> {
+    fn exchange(&self, request: PeerRequest) -> BoxFuture<Result<Vec<u8>, NetError>> {
         let inner = self.inner.clone();
         Box::pin(async move {
             match tokio::time::timeout(request.timeout, inner.exchange(&request)).await {
@@ -68,44 +68,45 @@ impl Net for HttpNet {
 }
 
 impl Inner {
-    async fn exchange(&self, request: &Outgoing) -> Result<Vec<u8>, NetFault> {
+    async fn exchange(&self, request: &PeerRequest) -> Result<Vec<u8>, NetError> {
         let target = Target::parse(&request.origin).map_err(fault)?;
-        if let Some(mut kept) = self.take(&request.origin)
-            && let Ok(response) = kept.send_request(compose(request, &target)?).await
+        if let Some(mut pooled) = self.take_idle(&request.origin)
+            && let Ok(response) = pooled.send_request(build_request(request, &target)?).await
         {
-            return self.read(request, kept, response).await;
+            return self.read(request, pooled, response).await;
         }
         // There was no kept connection, or it was closed. The frame can be sent again, because a peer refuses one
         // that it has already received.
         let mut fresh = self.dialler.connect(&target).await.map_err(fault)?;
-        let response = fresh.send_request(compose(request, &target)?).await.map_err(|e| fault(e.to_string()))?;
+        let response =
+            fresh.send_request(build_request(request, &target)?).await.map_err(|e| fault(e.to_string()))?;
         self.read(request, fresh, response).await
     }
 
     async fn read(
         &self,
-        request: &Outgoing,
+        request: &PeerRequest,
         connection: Connection,
         response: Response<Incoming>,
-    ) -> Result<Vec<u8>, NetFault> {
+    ) -> Result<Vec<u8>, NetError> {
         let (head, body) = response.into_parts();
         let success = head.status.is_success();
         let limit = if success { request.max_reply_bytes } else { MAX_REFUSAL_BYTES };
         let body = Limited::new(body, limit).collect().await.map(|body| body.to_bytes());
         if body.is_ok() {
-            self.keep(&request.origin, connection);
+            self.store_idle(&request.origin, connection);
         }
         match body {
-            Ok(bytes) if success => match proves(request, &head.headers, &bytes) {
+            Ok(bytes) if success => match verify_proof(request, &head.headers, &bytes) {
                 Ok(()) => Ok(bytes.into()),
-                Err(status) => Err(NetFault {
+                Err(status) => Err(NetError {
                     status: None,
                     reason: Some(Reject::LinkSecret),
                     problem: format!("{status}: the response was not authenticated with the link secret"),
                 }),
             },
             Err(problem) if success => Err(fault(format!("cannot read the response: {problem}"))),
-            body => Err(NetFault {
+            body => Err(NetError {
                 status: Some(head.status.as_u16()),
                 reason: body.ok().as_deref().and_then(reason),
                 problem: head.status.to_string(),
@@ -113,12 +114,12 @@ impl Inner {
         }
     }
 
-    fn take(&self, origin: &str) -> Option<Connection> {
+    fn take_idle(&self, origin: &str) -> Option<Connection> {
         let (connection, since) = self.idle().remove(origin)?;
         (connection.is_ready() && since.elapsed() < MAX_IDLE).then_some(connection)
     }
 
-    fn keep(&self, origin: &Arc<str>, connection: Connection) {
+    fn store_idle(&self, origin: &Arc<str>, connection: Connection) {
         let mut idle = self.idle();
         if idle.len() < MAX_PEERS || idle.contains_key(origin) {
             idle.insert(origin.clone(), (connection, tokio::time::Instant::now()));
@@ -130,7 +131,7 @@ impl Inner {
     }
 }
 
-fn compose(request: &Outgoing, target: &Target) -> Result<Request<Full<Bytes>>, NetFault> {
+fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<Bytes>>, NetError> {
     let mut builder = Request::builder()
         .uri(request.path)
         .header(header::HOST, &target.authority)
@@ -153,9 +154,9 @@ fn compose(request: &Outgoing, target: &Target) -> Result<Request<Full<Bytes>>, 
 
 /// Checks that the answer proves the link secret. An attacker who has the identity of a peer, and took its place in the network, may still lack the
 /// secret.
-fn proves(request: &Outgoing, headers: &HeaderMap, answer: &[u8]) -> Result<(), Status> {
-    let shown = headers.get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
-    request.proof.as_ref().map_or(Ok(()), |proof| proof.check(shown.as_deref(), answer))
+fn verify_proof(request: &PeerRequest, headers: &HeaderMap, answer: &[u8]) -> Result<(), Status> {
+    let presented = headers.get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
+    request.proof.as_ref().map_or(Ok(()), |proof| proof.check(presented.as_deref(), answer))
 }
 
 fn reason(refusal: &[u8]) -> Option<Reject> {
@@ -169,6 +170,6 @@ fn reason(refusal: &[u8]) -> Option<Reject> {
     Some(if reason == Reject::NotAdmitted && lacks_secret { Reject::LinkSecret } else { reason })
 }
 
-fn fault(problem: String) -> NetFault {
-    NetFault { status: None, reason: None, problem }
+fn fault(problem: String) -> NetError {
+    NetError { status: None, reason: None, problem }
 }

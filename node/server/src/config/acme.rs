@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::Settings;
-use super::options::{Given, Opt, OptionKind, number};
+use super::options::{Opt, OptionKind, OptionValue, number};
 use crate::net::urls;
 
 /// The default directory URL.
@@ -332,7 +332,7 @@ fn is_dns_name(name: &str) -> bool {
     name.len() <= 253 && name.split('.').all(is_label) && name.parse::<IpAddr>().is_err()
 }
 
-fn names(given: Given) -> Result<Vec<String>, String> {
+fn names(given: OptionValue) -> Result<Vec<String>, String> {
     let (given, mut names) = (given.list(), Vec::new());
     if given.len() > MAX_NAMES {
         return Err(format!("expected at most {MAX_NAMES} names, found {}", given.len()));

@@ -1,4 +1,5 @@
-//! Values of custom claims as people type them in a command or on a page. `5` is a number, `red, blue` a list, `Night shift` a text.
+//! Parses custom claim values as users enter them in a command or a form: `5` is a number, `red, blue` a list, and
+//! `Night shift` a string.
 
 use serde_json::Value;
 
@@ -14,7 +15,7 @@ pub fn read(typed: &str) -> Value {
         Ok(_) | Err(_) => {}
     }
     let listed = typed.strip_prefix('[').and_then(|inner| inner.strip_suffix(']'));
-    let values = listed.unwrap_or(typed).split(',').map(|value| bare(value.trim()));
+    let values = listed.unwrap_or(typed).split(',').map(|value| unquote(value.trim()));
     let values = join_aws_roles(values.filter(|value| !value.is_empty()));
     match &values[..] {
         [] if listed.is_none() => Value::Null,
@@ -43,8 +44,8 @@ pub fn read_list(typed: &str) -> Value {
     }
 }
 
-/// The plainest text that people can type for this value.
-pub(crate) fn typed(value: &Value) -> String {
+/// The simplest input that parses to this value.
+pub(crate) fn to_input(value: &Value) -> String {
     let plain = match value {
         Value::Array(values) => values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", "),
         Value::String(text) => text.clone(),
@@ -54,7 +55,7 @@ pub(crate) fn typed(value: &Value) -> String {
     [plain, bracketed].into_iter().find(|typed| read(typed) == *value).unwrap_or_else(|| value.to_string())
 }
 
-/// Lists hold texts.
+/// Converts a number or boolean to a string, because lists contain only strings.
 fn as_text(value: Value) -> Value {
     match value {
         Value::Number(_) | Value::Bool(_) => value.to_string().into(),
@@ -63,7 +64,7 @@ fn as_text(value: Value) -> Value {
 }
 
 /// A text without the quotes around it, which some shells leave.
-fn bare(text: &str) -> &str {
+fn unquote(text: &str) -> &str {
     let inner = |quote| text.strip_prefix(quote).and_then(|text: &str| text.strip_suffix(quote));
     inner('"').or_else(|| inner('\'')).unwrap_or(text)
 }

@@ -1,4 +1,4 @@
-//! The options of the section `directory`: the address of the LDAP directory, and how to find people in it.
+//! The options of the section `directory`: the LDAP directory's address, and how to find users in it.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,12 +7,12 @@ use symbolon_core::config::Upstream;
 use symbolon_core::state::text::check_name;
 use zeroize::Zeroizing;
 
-use super::options::{Opt, OptionKind, filled, number};
+use super::options::{Opt, OptionKind, non_empty, number};
 use super::upstreams::group;
 use crate::crypto::secret_text;
 use crate::pki::dn::Dn;
 
-/// The name that identifies the LDAP directory in the core, among issuers and in the audit trail.
+/// The name that identifies the LDAP directory in the core, among issuers and in the audit log.
 const NAME: &str = "directory";
 /// The claims to which a person's LDAP attributes can be mapped.
 const CLAIMS: &[&str] = &[
@@ -79,8 +79,8 @@ pub struct Secret(pub Zeroizing<String>);
 impl Secret {
     /// The password in this text, without a byte order mark and line ends.
     pub(super) fn of(text: &str) -> Secret {
-        let meant = secret_text::meant(text.as_bytes());
-        Secret(Zeroizing::new(String::from_utf8_lossy(&meant).into_owned()))
+        let normalized = secret_text::normalize(text.as_bytes());
+        Secret(Zeroizing::new(String::from_utf8_lossy(&normalized).into_owned()))
     }
 }
 
@@ -117,13 +117,13 @@ impl DirectorySettings {
     /// Contradictions between these options, each with the key that it is about.
     pub(super) fn contradictions(&self) -> Vec<(&'static str, String)> {
         let mut found = Vec::new();
-        let is_of_use = !self.people.is_empty() || !self.nodes.is_empty();
-        if !self.urls.is_empty() && !is_of_use {
+        let has_base_dn = !self.people.is_empty() || !self.nodes.is_empty();
+        if !self.urls.is_empty() && !has_base_dn {
             let message =
                 "requires directory.people (the base DN for users) or directory.nodes (the base DN for node hosts)";
             found.push(("directory.urls", message.into()));
         }
-        if self.urls.is_empty() && is_of_use {
+        if self.urls.is_empty() && has_base_dn {
             let message = "is required when directory.people or directory.nodes is set";
             found.push(("directory.urls", message.into()));
         }
@@ -333,7 +333,7 @@ pub const OPTIONS: &[Opt] = &[
                   not affected.",
         set: |s, v| {
             let (branches, pairs): (Vec<String>, Vec<String>) =
-                v.list().into_iter().partition(|text| is_branch(text));
+                v.list().into_iter().partition(|text| is_subtree(text));
             s.directory.groups = pairs.iter().map(|text| group(text)).collect::<Result<_, String>>()?;
             s.directory.group_branches = branches;
             Ok(())
@@ -401,7 +401,7 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "Name of the HBAC service that represents Symbolon in FreeIPA.",
-        set: |s, v| filled(v.text()).map(|name| s.directory.hbac_service = name),
+        set: |s, v| non_empty(v.text()).map(|name| s.directory.hbac_service = name),
     },
     Opt {
         key: "directory.nodes",
@@ -494,23 +494,23 @@ fn attributes(names: Vec<String>) -> Result<Vec<String>, String> {
 /// Validates an LDAP attribute name (RFC 4512, section 2.5). The name is used in search filters, where other characters
 /// have a special meaning.
 fn attribute(name: String) -> Result<String, String> {
-    let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
-    match filled(name)? {
-        name if name.bytes().all(is_of_name) => Ok(name),
+    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
+    match non_empty(name)? {
+        name if name.bytes().all(is_name_byte) => Ok(name),
         name => Err(format!("{name:?} is not a valid LDAP attribute name")),
     }
 }
 
 /// Whether the text is only a DN, and not a mapping from an LDAP group to a Symbolon group. In a mapping, a complete DN
 /// precedes the last `=`.
-fn is_branch(text: &str) -> bool {
+fn is_subtree(text: &str) -> bool {
     let before = text.rsplit_once('=').map_or(text, |(before, _)| before);
     Dn::parse(text).is_some_and(|name| name.is_deep()) && Dn::parse(before).is_none()
 }
 
 /// An entry of `directory.groups` in the form by which the core recognizes a mapping: only a mapping contains ` = `.
 pub(super) fn normalize_group(text: &str) -> Result<String, String> {
-    match is_branch(text) {
+    match is_subtree(text) {
         true if text.contains(" = ") => Ok(text.split('=').map(str::trim).collect::<Vec<_>>().join("=")),
         true => Ok(text.to_owned()),
         false => group(text).map(|(theirs, ours)| format!("{theirs} = {ours}")),
@@ -520,12 +520,12 @@ pub(super) fn normalize_group(text: &str) -> Result<String, String> {
 fn claim(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(claim, name)| (claim.trim().to_owned(), name.trim().to_owned()));
     let known = pair.filter(|(claim, _)| CLAIMS.contains(&claim.as_str()));
-    let right = || {
+    let error = || {
         format!(
             "{text:?} is not a valid claim mapping such as \"name=cn\"; supported claims are {}",
             CLAIMS.join(", ")
         )
     };
-    let (claim, name) = known.ok_or_else(right)?;
+    let (claim, name) = known.ok_or_else(error)?;
     Ok((claim, attribute(name)?))
 }

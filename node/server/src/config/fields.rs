@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use symbolon_core::state::{GeneralKey, SectionName, SettingValue};
 
-use super::options::{self, Given, OptionKind};
+use super::options::{self, OptionKind, OptionValue};
 use super::sections::table_of;
 use super::upstreams;
 
@@ -139,7 +139,7 @@ impl Field {
         self.default_given().map_or(Value::Null, |given| to_json(&given.into()))
     }
 
-    pub(super) fn default_given(&self) -> Option<Given> {
+    pub(super) fn default_given(&self) -> Option<OptionValue> {
         self.kind.parse(self.default).ok()
     }
 
@@ -151,13 +151,13 @@ impl Field {
         let given = match value {
             Value::Null => return Ok(None),
             Value::String(text) if text.is_empty() => return Ok(None),
-            Value::String(text) => Given::Text(text.clone()),
+            Value::String(text) => OptionValue::Text(text.clone()),
             _ if self.is_secret => return Err("must be a string".to_owned()),
-            Value::Bool(flag) => Given::Flag(*flag),
-            Value::Number(number) => Given::Number(number.as_u64().ok_or_else(|| self.kind.expected(number))?),
+            Value::Bool(flag) => OptionValue::Flag(*flag),
+            Value::Number(number) => OptionValue::Number(number.as_u64().ok_or_else(|| self.kind.expected(number))?),
             Value::Array(items) => {
                 let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(str::to_owned)).collect();
-                Given::List(texts.ok_or_else(|| self.kind.expected("an array with non-string values"))?)
+                OptionValue::List(texts.ok_or_else(|| self.kind.expected("an array with non-string values"))?)
             }
             Value::Object(_) => return Err(self.kind.expected("an object")),
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use symbolon_core::config::MAX_ID_BYTES;
 
-use super::options::{DAY_S, Given, Opt, OptionKind, number};
+use super::options::{DAY_S, Opt, OptionKind, OptionValue, number};
 use crate::net::urls;
 
 /// The settings of the LDAP server.
@@ -116,7 +116,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
 ];
 
-fn address(given: Given) -> Result<Option<SocketAddr>, String> {
+fn address(given: OptionValue) -> Result<Option<SocketAddr>, String> {
     let text = given.text();
     let invalid = |_| format!("{text:?} is not a valid IP address and port; expected a value such as 0.0.0.0:6636");
     if text.is_empty() { Ok(None) } else { text.parse().map(Some).map_err(invalid) }

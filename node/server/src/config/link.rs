@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use hyper::http::uri::Authority;
-use symbolon_core::link::{Mode, Secret, SecretFlaw, Secrets};
+use symbolon_core::link::{InvalidSecret, Mode, Secret, Secrets};
 
 use crate::crypto::secret_text;
 use crate::net::urls;
@@ -35,17 +35,17 @@ pub enum SecretError {
         path: PathBuf,
         flaw: secret_text::SecretFileError,
     },
-    /// It is no good secret.
+    /// The file does not contain a valid secret.
     #[error("{key}: {path}: {flaw}", path = path.display())]
     Secret {
         /// The configuration key that names the secret's file.
         key: &'static str,
         path: PathBuf,
-        flaw: SecretFlaw,
+        flaw: InvalidSecret,
     },
-    /// The secrets do not fit to each other, or to the mode.
+    /// The secrets conflict with each other or with the mode.
     #[error("link.mode, link.secret_file and link.previous_secret_file: {0}")]
-    Together(SecretFlaw),
+    Together(InvalidSecret),
 }
 
 impl LinkSettings {
@@ -94,13 +94,14 @@ impl LinkSettings {
     }
 
     /// Takes a secret from an environment variable. Messages about it never contain the secret.
-    pub(super) fn take_secret(&mut self, name: &str, value: &str) -> Option<Result<(), String>> {
+    pub(super) fn set_secret(&mut self, name: &str, value: &str) -> Option<Result<(), String>> {
         let place = match name {
             "link.secret" => &mut self.secret,
             "link.previous_secret" => &mut self.previous_secret,
             _ => return None,
         };
-        let secret = Secret::new(secret_text::meant(value.as_bytes()).trim_ascii()).map_err(|flaw| flaw.to_string());
+        let secret =
+            Secret::new(secret_text::normalize(value.as_bytes()).trim_ascii()).map_err(|flaw| flaw.to_string());
         Some(secret.map(|secret| *place = Some(secret)))
     }
 

@@ -16,9 +16,9 @@ const TLS_PORT: u16 = 465;
 /// The port of servers that switch to TLS by STARTTLS (RFC 6409, section 3.1).
 const SUBMISSION_PORT: u16 = 587;
 /// The error message for a malformed mail server address.
-const EXAMPLE: &str = "is not a valid SMTP URL such as smtps://mail.example.org";
+const INVALID_URL: &str = "is not a valid SMTP URL such as smtps://mail.example.org";
 
-/// How mails leave this node.
+/// The settings for sending email.
 #[derive(Clone, Debug, Default)]
 pub struct MailSettings {
     pub server: Option<MailServer>,
@@ -48,7 +48,7 @@ pub struct MailOAuth {
     pub refresh_token_file: Option<PathBuf>,
 }
 
-/// Where a mail server is.
+/// The address of a mail server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MailServer {
     /// A host name, or an IP address without brackets.
@@ -74,24 +74,26 @@ impl MailServer {
     fn parse(text: &str) -> Result<MailServer, String> {
         let text = text.trim().trim_end_matches('/');
         if text.contains('@') {
-            return Err(format!("{EXAMPLE}: set the username in mail.user and the password in mail.password_file"));
+            return Err(format!(
+                "{INVALID_URL}: set the username in mail.user and the password in mail.password_file"
+            ));
         }
-        let wrong = || format!("{text:?} {EXAMPLE}");
-        let (scheme, place) = text.split_once("://").ok_or_else(wrong)?;
+        let invalid = || format!("{text:?} {INVALID_URL}");
+        let (scheme, host_port) = text.split_once("://").ok_or_else(invalid)?;
         let is_tls = match scheme.to_ascii_lowercase().as_str() {
             "smtps" => true,
             "smtp" => false,
-            _ => return Err(wrong()),
+            _ => return Err(invalid()),
         };
-        let authority: Authority = place.parse().map_err(|_| wrong())?;
+        let authority: Authority = host_port.parse().map_err(|_| invalid())?;
         let host = urls::without_brackets(authority.host()).to_owned();
         let has_port = authority.as_str().len() > authority.host().len();
         let port = match authority.port_u16() {
-            None if has_port => return Err(wrong()),
+            None if has_port => return Err(invalid()),
             given => given.unwrap_or(if is_tls { TLS_PORT } else { SUBMISSION_PORT }),
         };
         match (is_tls, port) {
-            _ if host.is_empty() => Err(wrong()),
+            _ if host.is_empty() => Err(invalid()),
             (false, TLS_PORT) => Err(format!("port {port} uses implicit TLS: use smtps://{host}")),
             (true, SUBMISSION_PORT) => Err(format!("port {port} uses STARTTLS: use smtp://{host}")),
             _ => Ok(MailServer { host, port, is_tls }),

@@ -18,9 +18,9 @@ mod pages;
 mod policies;
 mod proxy;
 mod read;
-pub(crate) mod saved;
 pub(crate) mod sections;
-mod suspects;
+mod suspect_characters;
+pub(crate) mod text_files;
 mod tokens;
 pub mod upstreams;
 mod users;
@@ -38,19 +38,19 @@ use symbolon_core::state::Statement;
 
 use crate::cluster::cluster_file::ClusterFile;
 use crate::crypto::identity::ProtectionKey;
-use crate::net::callers::Callers;
+use crate::net::callers::TrustedProxies;
 use crate::net::urls;
 pub use accent::Accent;
 pub use directory::DirectorySettings;
 pub use ldap::LdapSettings;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
 pub use mail::{MailOAuth, MailServer, MailSettings};
-use options::{Given, Opt};
+use options::{Opt, OptionValue};
 pub use pages::MAX_LANGUAGES;
 pub use proxy::ProxySettings;
 pub use read::{PREFIX, is_variable, parse, read, variables};
-pub use saved::{decode_text, parse_toml, text};
-pub use users::{UsersError, meant_admin_group, parse_users, parse_users_with_warnings, tell_of_admin_group};
+pub use text_files::{decode_text, parse_toml, text};
+pub use users::{UsersError, parse_users, parse_users_with_warnings, suggest_admin_group, warn_if_no_admin_group};
 
 /// All settings of a node. Paths are relative to the directory of the file until [`parse`] has resolved them.
 #[derive(Clone, Debug)]
@@ -71,7 +71,7 @@ pub struct Settings {
     pub address: String,
     pub plain: bool,
     pub allow_plain: bool,
-    pub callers: Callers,
+    pub callers: TrustedProxies,
     pub drain: Duration,
     pub tls_cert: PathBuf,
     pub tls_key: PathBuf,
@@ -127,14 +127,14 @@ pub struct Settings {
     /// The socket of http.listen, if the service manager opened it.
     pub socket: Option<Arc<TcpListener>>,
     /// Where the issuer is set.
-    pub issuer_place: IssuerPlace,
+    pub issuer_place: IssuerLocation,
     /// The value of each option as it was given, to find out which ones changed.
-    pub(crate) given: BTreeMap<&'static str, Given>,
+    pub(crate) given: BTreeMap<&'static str, OptionValue>,
 }
 
 /// The place where a node's issuer is configured, for operators who want to change it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct IssuerPlace {
+pub struct IssuerLocation {
     /// The configuration file.
     pub file: String,
     /// Whether the configuration file sets the issuer.
@@ -145,9 +145,9 @@ pub struct IssuerPlace {
     pub variable: Option<String>,
 }
 
-/// A problem in the configuration, with its place and the correct form.
+/// An error in the configuration, with its location and the expected form.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct ConfigProblem {
     /// The file and line, or the environment variable.
     pub place: ProblemLocation,
     /// The key, if the problem belongs to one.
@@ -170,7 +170,7 @@ pub enum ProblemLocation {
     },
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ConfigProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.place {
             ProblemLocation::File { path, line: Some(line) } => write!(f, "{}:{line}: ", path.display())?,
@@ -201,7 +201,7 @@ impl Settings {
             address: String::new(),
             plain: false,
             allow_plain: false,
-            callers: Callers::default(),
+            callers: TrustedProxies::default(),
             drain: Duration::ZERO,
             tls_cert: PathBuf::new(),
             tls_key: PathBuf::new(),
@@ -219,7 +219,7 @@ impl Settings {
             users_file: None,
             admin_group: String::new(),
             helper_group: String::new(),
-            policies: core::Policies::LAXEST,
+            policies: core::Policies::LEAST_STRICT,
             password_hashes: 1,
             connections: 1,
             scrub_interval: Duration::from_secs(3600),
@@ -248,7 +248,7 @@ impl Settings {
             notices: Vec::new(),
             identity_key: None,
             socket: None,
-            issuer_place: IssuerPlace::default(),
+            issuer_place: IssuerLocation::default(),
             given: BTreeMap::new(),
         }
     }
@@ -294,14 +294,14 @@ impl Settings {
             .chain(self.ldap.plaintext_warning())
     }
 
-    /// The files with the authorities for client certificates, and with their revocation lists.
+    /// The files with the CA certificates that verify client certificates, and with their revocation lists.
     pub fn authorities(&self) -> (Option<&Path>, Option<&Path>) {
         (self.mtls_ca.as_deref(), self.mtls_revoked.as_deref())
     }
 
     pub(crate) fn rebase(&mut self, base: &Path) {
         let plain = [&mut self.data_dir, &mut self.identity_file, &mut self.tls_cert, &mut self.tls_key];
-        let maybe = [
+        let optional = [
             &mut self.identity_key_file,
             &mut self.backup_dir,
             &mut self.backup_key_file,
@@ -324,7 +324,7 @@ impl Settings {
             &mut self.record_file,
         ];
         let lists = self.pages_texts.iter_mut().chain(self.upstream_secret_files.values_mut());
-        for path in plain.into_iter().chain(maybe.into_iter().flatten()).chain(lists) {
+        for path in plain.into_iter().chain(optional.into_iter().flatten()).chain(lists) {
             *path = base.join(&*path);
         }
         if self.address.is_empty() {
@@ -348,7 +348,7 @@ impl Settings {
     pub fn reloaded(&self, new: &Settings) -> (Settings, Vec<&'static str>) {
         let needs_restart =
             |option: &&Opt| !option.reloads() && self.given.get(option.key) != new.given.get(option.key);
-        let kept = options::all().filter(needs_restart).map(|option| option.key).collect();
+        let restart_keys = options::all().filter(needs_restart).map(|option| option.key).collect();
         let (new, mut given) = (new.clone(), self.given.clone());
         given.extend(new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(Opt::reloads)));
         let settings = Settings {
@@ -373,7 +373,7 @@ impl Settings {
             given,
             ..self.clone()
         };
-        (settings, kept)
+        (settings, restart_keys)
     }
 
     pub fn database(&self) -> PathBuf {
@@ -423,7 +423,7 @@ impl Settings {
             users,
             admin_group: self.admin_group.clone(),
             helper_group: self.helper_group.clone(),
-            policies: Some(self.policies.clone()).filter(|policies| *policies != core::Policies::LAXEST),
+            policies: Some(self.policies.clone()).filter(|policies| *policies != core::Policies::LEAST_STRICT),
             registration: self.registration,
             certificates_at: self.mtls_listen.map(|_| self.mtls_address.clone()),
             cluster_key: cluster.map(|file| (file.key, file.statements.iter().map(Statement::to_bytes).collect())),
@@ -439,3 +439,10 @@ impl Settings {
 
 /// The extension of the import record, whose name is otherwise that of the identity file.
 pub const IMPORTS_EXTENSION: &str = "imports";
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    ConfigProblem as Problem, IssuerLocation as IssuerPlace, suggest_admin_group as meant_admin_group,
+    warn_if_no_admin_group as tell_of_admin_group,
+};

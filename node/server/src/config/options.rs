@@ -13,24 +13,24 @@ pub struct Opt {
     pub kind: OptionKind,
     /// The default as it would be written in an environment variable. `None`: the option is required.
     pub default: Option<&'static str>,
-    /// For people, a sentence.
+    /// The description that the configuration reference shows.
     pub meaning: &'static str,
     /// Stores a checked value in the settings, or returns why the value is invalid.
-    pub set: fn(&mut Settings, Given) -> Result<(), String>,
+    pub set: fn(&mut Settings, OptionValue) -> Result<(), String>,
 }
 
 impl Opt {
     /// Returns true if a running node applies a new value of this option on SIGHUP. All other options need a restart.
     pub fn reloads(&self) -> bool {
         let section = self.key.split('.').next().unwrap_or_default();
-        let alone =
+        let single_keys =
             ["log.level", "link.mode", "link.secret_file", "link.previous_secret_file", "mtls.ca", "mtls.revoked"];
         ["tls", "gossip", "tokens", "users", "policies", "clients", "mail"].contains(&section)
-            || alone.contains(&self.key)
+            || single_keys.contains(&self.key)
     }
 }
 
-/// What an option takes.
+/// The type of an option's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionKind {
     Text,
@@ -41,9 +41,9 @@ pub enum OptionKind {
     /// A whole number within bounds.
     Number {
         unit: &'static str,
-        /// At least.
+        /// The inclusive lower bound.
         min: u64,
-        /// At most.
+        /// The inclusive upper bound.
         max: u64,
     },
     /// One of a few words.
@@ -54,7 +54,7 @@ pub enum OptionKind {
 
 /// An option's value, already checked to have the option's type.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Given {
+pub enum OptionValue {
     /// Of [`OptionKind::Text`], [`OptionKind::Path`] and [`OptionKind::Choice`].
     Text(String),
     /// Of [`OptionKind::Flag`].
@@ -66,7 +66,7 @@ pub enum Given {
 }
 
 impl OptionKind {
-    /// For people.
+    /// Describes the type for error messages and the configuration reference.
     pub fn describe(self) -> String {
         match self {
             OptionKind::Text => "string".to_owned(),
@@ -79,41 +79,45 @@ impl OptionKind {
     }
 
     /// Parses an option's value from a string, such as that of an environment variable.
-    pub fn parse(self, text: &str) -> Result<Given, String> {
+    pub fn parse(self, text: &str) -> Result<OptionValue, String> {
         match self {
-            OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => self.check(Given::Text(text.to_owned())),
-            OptionKind::Flag => text.parse().map(Given::Flag).map_err(|_| self.expected(text)),
-            OptionKind::Number { .. } => {
-                text.parse().map(Given::Number).map_err(|_| self.expected(text)).and_then(|given| self.check(given))
+            OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => {
+                self.check(OptionValue::Text(text.to_owned()))
             }
+            OptionKind::Flag => text.parse().map(OptionValue::Flag).map_err(|_| self.expected(text)),
+            OptionKind::Number { .. } => text
+                .parse()
+                .map(OptionValue::Number)
+                .map_err(|_| self.expected(text))
+                .and_then(|given| self.check(given)),
             // A list in a variable is written as in the file, or with commas alone.
             OptionKind::List => match serde_json::from_str(text) {
-                Ok(items) => Ok(Given::List(items)),
+                Ok(items) => Ok(OptionValue::List(items)),
                 Err(_) => {
                     let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-                    Ok(Given::List(items.map(str::to_owned).collect()))
+                    Ok(OptionValue::List(items.map(str::to_owned).collect()))
                 }
             },
         }
     }
 
     /// Returns the value unchanged if it has this option type.
-    pub fn check(self, given: Given) -> Result<Given, String> {
+    pub fn check(self, given: OptionValue) -> Result<OptionValue, String> {
         match (self, given) {
-            (OptionKind::Number { min, max, .. }, Given::Number(n)) if !(min..=max).contains(&n) => {
+            (OptionKind::Number { min, max, .. }, OptionValue::Number(n)) if !(min..=max).contains(&n) => {
                 Err(self.expected(n))
             }
-            (OptionKind::Choice(words), Given::Text(text)) if !words.contains(&text.as_str()) => {
+            (OptionKind::Choice(words), OptionValue::Text(text)) if !words.contains(&text.as_str()) => {
                 Err(self.expected(format!("{text:?}")))
             }
-            (OptionKind::Text | OptionKind::Path | OptionKind::Choice(_), given @ Given::Text(_))
-            | (OptionKind::Flag, given @ Given::Flag(_))
-            | (OptionKind::Number { .. }, given @ Given::Number(_))
-            | (OptionKind::List, given @ Given::List(_)) => Ok(given),
-            (_, Given::Text(text)) => Err(self.expected(format!("the string {text:?}"))),
-            (_, Given::Flag(flag)) => Err(self.expected(flag)),
-            (_, Given::Number(n)) => Err(self.expected(n)),
-            (_, Given::List(_)) => Err(self.expected("an array")),
+            (OptionKind::Text | OptionKind::Path | OptionKind::Choice(_), given @ OptionValue::Text(_))
+            | (OptionKind::Flag, given @ OptionValue::Flag(_))
+            | (OptionKind::Number { .. }, given @ OptionValue::Number(_))
+            | (OptionKind::List, given @ OptionValue::List(_)) => Ok(given),
+            (_, OptionValue::Text(text)) => Err(self.expected(format!("the string {text:?}"))),
+            (_, OptionValue::Flag(flag)) => Err(self.expected(flag)),
+            (_, OptionValue::Number(n)) => Err(self.expected(n)),
+            (_, OptionValue::List(_)) => Err(self.expected("an array")),
         }
     }
 
@@ -123,10 +127,10 @@ impl OptionKind {
     }
 }
 
-impl Given {
+impl OptionValue {
     pub(super) fn text(self) -> String {
         match self {
-            Given::Text(text) => text,
+            OptionValue::Text(text) => text,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
@@ -141,14 +145,14 @@ impl Given {
 
     pub(super) fn flag(self) -> bool {
         match self {
-            Given::Flag(flag) => flag,
+            OptionValue::Flag(flag) => flag,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
 
     fn number(self) -> u64 {
         match self {
-            Given::Number(n) => n,
+            OptionValue::Number(n) => n,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
@@ -167,7 +171,7 @@ impl Given {
 
     pub(super) fn list(self) -> Vec<String> {
         match self {
-            Given::List(list) => list,
+            OptionValue::List(list) => list,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
@@ -202,7 +206,7 @@ const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "Name of the cluster. It must be the same on every node; messages from other clusters are rejected.",
-        set: |s, v| filled(v.text()).map(|text| s.cluster_name = text),
+        set: |s, v| non_empty(v.text()).map(|text| s.cluster_name = text),
     },
     Opt {
         key: "cluster.issuer",
@@ -217,7 +221,7 @@ const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("n1"),
         meaning: "Display name of this node, used in logs and statistics, and shared with its peers.",
-        set: |s, v| filled(v.text()).map(|text| s.node_name = text),
+        set: |s, v| non_empty(v.text()).map(|text| s.node_name = text),
     },
     Opt {
         key: "node.data_dir",
@@ -235,7 +239,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("identity.key"),
         meaning: "File containing the node's private keys, created by `symbolon init` with mode 0600. Keep it \
                   secret: a copy is enough to impersonate the node.",
-        set: |s, v| filled(v.text()).map(|text| s.identity_file = text.into()),
+        set: |s, v| non_empty(v.text()).map(|text| s.identity_file = text.into()),
     },
     Opt {
         key: "node.identity_key_file",
@@ -624,14 +628,14 @@ pub fn find(key: &str) -> Option<&'static Opt> {
     all().find(|option| option.key == key)
 }
 
-pub(super) fn filled(text: String) -> Result<String, String> {
+pub(super) fn non_empty(text: String) -> Result<String, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(text) }
 }
 
-fn networks(given: Given) -> Result<Vec<Network>, String> {
-    let wrong =
+fn networks(given: OptionValue) -> Result<Vec<Network>, String> {
+    let invalid =
         |text: &str| format!("{text:?} is not a valid IP address or network; expected a value such as 10.0.0.0/8");
-    given.list().into_iter().map(|text| Network::parse(&text).ok_or_else(|| wrong(&text))).collect()
+    given.list().into_iter().map(|text| Network::parse(&text).ok_or_else(|| invalid(&text))).collect()
 }
 
 /// Checks an origin, or, if `path` is true, an issuer, which may have a path.
@@ -639,11 +643,15 @@ fn origin(text: String, path: bool) -> Result<String, String> {
     if text.is_empty() {
         return Ok(text);
     }
-    let wrong = || format!("{text:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
-    let uri: hyper::Uri = text.parse().map_err(|_| wrong())?;
+    let invalid = || format!("{text:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
+    let uri: hyper::Uri = text.parse().map_err(|_| invalid())?;
     let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
     if !is_http || uri.authority().is_none() || uri.query().is_some() || (!path && uri.path() != "/") {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok(text.trim_end_matches('/').to_owned())
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::OptionValue as Given;

@@ -1,4 +1,4 @@
-//! The options of the section `pages`: how the pages for people look, and which languages they offer.
+//! The options of the section `pages`: the appearance and languages of the web pages.
 
 use std::path::PathBuf;
 
@@ -7,9 +7,9 @@ use super::options::{Opt, OptionKind};
 
 /// The maximum length of the server's display name, in characters.
 const MAX_NAME_CHARS: usize = 60;
-/// The longest text about where people get help, in characters.
+/// The maximum length of the support contact, in characters.
 const MAX_HELP_CHARS: usize = 200;
-/// The most files with languages.
+/// The maximum number of translation files.
 pub const MAX_LANGUAGES: usize = 100;
 
 /// The options, in the order of the documentation.
@@ -19,7 +19,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Site name shown on every page, at most 60 characters. Defaults to the issuer's host.",
-        set: |s, v| line(v.text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
+        set: |s, v| single_line(v.text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
     },
     Opt {
         key: "pages.logo",
@@ -79,15 +79,15 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Support contact shown on the sign-in page: an email address, a URL, or a short text such as `the \
                   help desk in room 12`.",
-        set: |s, v| line(v.text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
+        set: |s, v| single_line(v.text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
     },
 ];
 
 /// Text that fits on one line.
-fn line(text: String, most: usize) -> Result<String, String> {
+fn single_line(text: String, max_chars: usize) -> Result<String, String> {
     let text = text.trim();
-    match text.chars().count() <= most && !text.chars().any(char::is_control) {
+    match text.chars().count() <= max_chars && !text.chars().any(char::is_control) {
         true => Ok(text.to_owned()),
-        false => Err(format!("must be one line of at most {most} characters")),
+        false => Err(format!("must be one line of at most {max_chars} characters")),
     }
 }

@@ -2,7 +2,7 @@
 
 use symbolon_core::config::{Policies, TwoFactorScope};
 
-use super::options::{Given, Opt, OptionKind, number};
+use super::options::{Opt, OptionKind, OptionValue, number};
 
 /// The options, in the order of the documentation.
 pub(super) const OPTIONS: &[Opt] = &[
@@ -92,6 +92,6 @@ pub(super) const OPTIONS: &[Opt] = &[
 ];
 
 /// A number that the option's kind has already checked.
-fn bounded(value: Given) -> u32 {
+fn bounded(value: OptionValue) -> u32 {
     u32::try_from(value.count()).unwrap_or(u32::MAX)
 }

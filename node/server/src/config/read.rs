@@ -1,19 +1,18 @@
-//! Parses the configuration. A single run finds every problem, with its place and a description of what would be
-//! right.
+//! Parses the configuration. A single pass reports every problem, with its location and the expected form.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 
-use symbolon_core::characters::{Suspect, explain_name};
+use symbolon_core::characters::{SuspiciousChar, explain_name};
 use toml::Spanned;
 use toml::de::DeValue;
 use zeroize::Zeroizing;
 
-use super::options::{self, Given, Opt, OptionKind, find};
-use super::suspects::{self, Consequence};
-use super::upstreams::{self, Draft, SECTION};
-use super::{IssuerPlace, Problem, ProblemLocation, ProxySettings, Settings, saved};
+use super::options::{self, Opt, OptionKind, OptionValue, find};
+use super::suspect_characters::{self, Consequence};
+use super::upstreams::{self, SECTION, UpstreamDraft};
+use super::{ConfigProblem, IssuerLocation, ProblemLocation, ProxySettings, Settings, text_files};
 
 /// The prefix of the environment variables that set options.
 pub const PREFIX: &str = "SYMBOLON_";
@@ -38,27 +37,34 @@ fn without_quotes(value: &str) -> &str {
 /// The option with the public address of the cluster.
 const ISSUER: &str = "cluster.issuer";
 /// Short aliases of environment variables, as (alias, full name), both without the prefix.
-const SHORT: [(&str, &str); 1] = [("ISSUER", "CLUSTER__ISSUER")];
+const VARIABLE_ALIASES: [(&str, &str); 1] = [("ISSUER", "CLUSTER__ISSUER")];
 /// The least similarity between an unknown key and a suggested one, from 0 to 1.
-const MIN_LIKENESS: f64 = 0.75;
+const MIN_SIMILARITY: f64 = 0.75;
 /// The longest configuration file, in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Reads the file and applies the environment variables, which take precedence.
-pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>) -> Result<Settings, Vec<Problem>> {
-    let cannot = |message: String| {
-        vec![Problem { place: ProblemLocation::File { path: path.to_owned(), line: None }, key: None, message }]
+pub fn read(
+    path: &Path,
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> Result<Settings, Vec<ConfigProblem>> {
+    let file_error = |message: String| {
+        vec![ConfigProblem { place: ProblemLocation::File { path: path.to_owned(), line: None }, key: None, message }]
     };
-    let length = std::fs::metadata(path).map_err(|e| cannot(format!("cannot be read: {e}")))?.len();
+    let length = std::fs::metadata(path).map_err(|e| file_error(format!("cannot be read: {e}")))?.len();
     if length > MAX_FILE_BYTES {
-        return Err(cannot(format!("is larger than {MAX_FILE_BYTES} bytes")));
+        return Err(file_error(format!("is larger than {MAX_FILE_BYTES} bytes")));
     }
-    let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| cannot(format!("cannot be read: {e}")))?);
-    let text = saved::decode(&bytes).map_err(|(line, message)| {
-        vec![Problem { place: ProblemLocation::File { path: path.to_owned(), line: Some(line) }, key: None, message }]
+    let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| file_error(format!("cannot be read: {e}")))?);
+    let text = text_files::decode(&bytes).map_err(|(line, message)| {
+        vec![ConfigProblem {
+            place: ProblemLocation::File { path: path.to_owned(), line: Some(line) },
+            key: None,
+            message,
+        }]
     })?;
     let mut settings = parse_with(path, &text, environment, Path::exists)?;
-    settings.notices.extend(suspects::in_secret_files(&settings));
+    settings.notices.extend(suspect_characters::in_secret_files(&settings));
     Ok(settings)
 }
 
@@ -67,7 +73,7 @@ pub fn parse(
     path: &Path,
     text: &str,
     environment: impl IntoIterator<Item = (String, String)>,
-) -> Result<Settings, Vec<Problem>> {
+) -> Result<Settings, Vec<ConfigProblem>> {
     parse_with(path, text, environment, |_| true)
 }
 
@@ -76,9 +82,9 @@ fn parse_with(
     text: &str,
     environment: impl IntoIterator<Item = (String, String)>,
     exists: fn(&Path) -> bool,
-) -> Result<Settings, Vec<Problem>> {
+) -> Result<Settings, Vec<ConfigProblem>> {
     let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
-    let mut reader = ConfigReader { path, text, exists, problems, given, upstreams, settings };
+    let mut reader = ConfigReader { path, text, exists, problems, key_locations: given, upstreams, settings };
     reader.defaults();
     reader.file();
     let environment: Vec<(String, String)> = environment.into_iter().collect();
@@ -94,11 +100,11 @@ struct ConfigReader<'a> {
     text: &'a str,
     /// Whether a file or directory exists.
     exists: fn(&Path) -> bool,
-    problems: Vec<Problem>,
+    problems: Vec<ConfigProblem>,
     /// The places where keys were set. For each key the last one counts.
-    given: Vec<(&'static str, ProblemLocation)>,
+    key_locations: Vec<(&'static str, ProblemLocation)>,
     /// The upstream providers that were read so far.
-    upstreams: Vec<Draft>,
+    upstreams: Vec<UpstreamDraft>,
     settings: Settings,
 }
 
@@ -115,11 +121,11 @@ impl ConfigReader<'_> {
     }
 
     fn file(&mut self) {
-        match saved::parse_toml(self.text) {
+        match text_files::parse_toml(self.text) {
             Ok(table) => table.iter().for_each(|(name, value)| self.section(name, value)),
             Err((offset, message)) => {
-                let place = self.at(offset..offset);
-                self.problems.push(Problem { place, key: None, message });
+                let place = self.location_of(offset..offset);
+                self.problems.push(ConfigProblem { place, key: None, message });
             }
         }
     }
@@ -137,25 +143,25 @@ impl ConfigReader<'_> {
                 }
             }
             _ => {
-                let place = self.at(name.span());
-                self.problem(place, section, unknown(section));
+                let place = self.location_of(name.span());
+                self.problem(place, section, unknown_key(section));
             }
         }
     }
 
     fn entry(&mut self, key: String, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
-        let place = self.at(span);
-        let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
-        let checked = given(option.kind, value.get_ref()).and_then(|given| self.set(option, given));
+        let place = self.location_of(span);
+        let Some(option) = find(&key) else { return self.problem(place, &key, unknown_key(&key)) };
+        let checked = option_value(option.kind, value.get_ref()).and_then(|given| self.set(option, given));
         match self.check_value(&place, &key, option.kind, value, checked) {
-            Ok(()) => self.given.push((option.key, place)),
+            Ok(()) => self.key_locations.push((option.key, place)),
             Err(message) => self.problem(place, &key, message),
         }
     }
 
     fn upstream(&mut self, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
         let DeValue::Table(table) = value.get_ref() else {
-            let place = self.at(span);
+            let place = self.location_of(span);
             return self.problem(
                 place,
                 SECTION,
@@ -163,12 +169,12 @@ impl ConfigReader<'_> {
             );
         };
         // The span of a table under [[upstream]] begins with its header.
-        let mut draft = Draft::new(self.at(value.span()));
+        let mut draft = UpstreamDraft::new(self.location_of(value.span()));
         for (key, value) in table {
-            let (place, name) = (self.at(key.span()), format!("{SECTION}.{}", key.get_ref()));
+            let (place, name) = (self.location_of(key.span()), format!("{SECTION}.{}", key.get_ref()));
             let field = upstreams::find(key.get_ref()).map_err(|message| explain_name(key.get_ref(), message));
             let set = field.and_then(|field| {
-                let given = given(field.kind, value.get_ref());
+                let given = option_value(field.kind, value.get_ref());
                 // The message must not repeat the value, which may be the secret itself.
                 let given = if field.key == "client_secret" {
                     given.map_err(|_| "expected a string".to_owned())
@@ -192,8 +198,8 @@ impl ConfigReader<'_> {
         let Some(name) = name.map(upstreams::name_in_variable) else { return };
         if self.upstreams.iter().all(|draft| draft.name() != name) {
             let place = ProblemLocation::Environment { variable: variable.to_owned() };
-            let mut draft = Draft::new(place.clone());
-            match upstreams::find("name").and_then(|field| draft.set(field, Given::Text(name))) {
+            let mut draft = UpstreamDraft::new(place.clone());
+            match upstreams::find("name").and_then(|field| draft.set(field, OptionValue::Text(name))) {
                 Ok(()) => self.upstreams.push(draft),
                 Err(message) => self.problem(place, SECTION, message),
             }
@@ -221,14 +227,14 @@ impl ConfigReader<'_> {
         if ProxySettings::is_variable(&variable) {
             return self.settings.notices.extend(self.settings.proxies.set(&variable, value).err());
         }
-        if let Some(suspect) = Suspect::in_invalid(&variable).filter(|_| is_variable(&variable)) {
+        if let Some(suspect) = SuspiciousChar::in_invalid(&variable).filter(|_| is_variable(&variable)) {
             let (place, message) =
                 (ProblemLocation::Environment { variable }, format!("the name contains {suspect}"));
-            return self.problems.push(Problem { place, key: None, message });
+            return self.problems.push(ConfigProblem { place, key: None, message });
         }
         let Some(name) = variable.strip_prefix(PREFIX) else { return };
-        let name = SHORT.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
-        let Some((section, key)) = name.split_once("__") else { return self.ignored(&variable, name) };
+        let name = VARIABLE_ALIASES.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
+        let Some((section, key)) = name.split_once("__") else { return self.warn_if_misspelled(&variable, name) };
         let place = ProblemLocation::Environment { variable: variable.clone() };
         if let Some((name, field)) = key.split_once("__").filter(|_| section.eq_ignore_ascii_case(SECTION)) {
             if let Err(message) = self.upstream_variable(&place, name, field, value) {
@@ -237,20 +243,20 @@ impl ConfigReader<'_> {
             return;
         }
         let key = format!("{section}.{key}").to_lowercase();
-        if let Some(taken) = self.settings.link.take_secret(&key, value) {
+        if let Some(taken) = self.settings.link.set_secret(&key, value) {
             let taken = self.check_variable(&place, &key, OptionKind::Text, value, taken);
             return taken.unwrap_or_else(|message| self.problem(place, &key, message));
         }
-        let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
+        let Some(option) = find(&key) else { return self.problem(place, &key, unknown_key(&key)) };
         let before = self.settings.given.get(option.key).cloned();
-        let other = self.given.iter().find_map(|(given, place)| match place {
+        let other = self.key_locations.iter().find_map(|(given, place)| match place {
             ProblemLocation::Environment { variable } if *given == option.key => Some(variable.clone()),
             _ => None,
         });
         let value = without_brackets(option.kind, value);
         let outcome = option.kind.parse(value).and_then(|given| self.set(option, given));
         match self.check_variable(&place, &key, option.kind, value, outcome) {
-            Ok(()) => self.given.push((option.key, place)),
+            Ok(()) => self.key_locations.push((option.key, place)),
             Err(message) => return self.problem(place, &key, message),
         }
         if let Some(other) = other.filter(|_| self.settings.given.get(option.key) != before.as_ref()) {
@@ -261,13 +267,13 @@ impl ConfigReader<'_> {
 
     /// Adds a warning about a variable that would set an option if it had two underscores. Other unknown variables may have nothing to do with this
     /// server.
-    fn ignored(&mut self, variable: &str, name: &str) {
-        let is_meant = |option: &&Opt| option.key.replace('.', "_").eq_ignore_ascii_case(name);
-        if let Some((section, key)) = options::all().find(is_meant).and_then(|option| option.key.split_once('.')) {
-            let right = format!("{PREFIX}{section}__{key}").to_uppercase();
+    fn warn_if_misspelled(&mut self, variable: &str, name: &str) {
+        let is_intended = |option: &&Opt| option.key.replace('.', "_").eq_ignore_ascii_case(name);
+        if let Some((section, key)) = options::all().find(is_intended).and_then(|option| option.key.split_once('.')) {
+            let suggestion = format!("{PREFIX}{section}__{key}").to_uppercase();
             self.settings
                 .notices
-                .push(format!("the environment variable {variable} is ignored; did you mean {right}?"));
+                .push(format!("the environment variable {variable} is ignored; did you mean {suggestion}?"));
         }
     }
 
@@ -284,7 +290,7 @@ impl ConfigReader<'_> {
             DeValue::Array(items) => items.iter().filter_map(|item| item.get_ref().as_str()).collect(),
             other => other.as_str().into_iter().collect(),
         };
-        let found = suspects::find(key, kind, &strings, self.text.get(value.span()).unwrap_or_default());
+        let found = suspect_characters::find(key, kind, &strings, self.text.get(value.span()).unwrap_or_default());
         self.report(place, key, found, outcome)
     }
 
@@ -299,10 +305,10 @@ impl ConfigReader<'_> {
     ) -> Result<(), String> {
         let list = (kind == OptionKind::List).then(|| kind.parse(value));
         let strings: Vec<&str> = match &list {
-            Some(Ok(Given::List(items))) => items.iter().map(String::as_str).collect(),
+            Some(Ok(OptionValue::List(items))) => items.iter().map(String::as_str).collect(),
             _ => vec![value],
         };
-        self.report(place, key, suspects::find_in_variable(key, kind, &strings, value), outcome)
+        self.report(place, key, suspect_characters::find_in_variable(key, kind, &strings, value), outcome)
     }
 
     /// Names an unintended character in a value: as the cause if setting the option failed, and otherwise as an error or
@@ -311,7 +317,7 @@ impl ConfigReader<'_> {
         &mut self,
         place: &ProblemLocation,
         key: &str,
-        found: Option<(Suspect, Consequence)>,
+        found: Option<(SuspiciousChar, Consequence)>,
         outcome: Result<(), String>,
     ) -> Result<(), String> {
         let Some((suspect, consequence)) = found else { return outcome };
@@ -323,23 +329,24 @@ impl ConfigReader<'_> {
             }
             Consequence::Error | Consequence::ErrorUnlessExists(_) => Err(message),
             Consequence::Warning => {
-                let warning = Problem { place: place.clone(), key: Some(key.to_owned()), message };
+                let warning = ConfigProblem { place: place.clone(), key: Some(key.to_owned()), message };
                 self.settings.notices.push(warning.to_string());
                 Ok(())
             }
         }
     }
 
-    fn set(&mut self, option: &Opt, given: Given) -> Result<(), String> {
+    fn set(&mut self, option: &Opt, given: OptionValue) -> Result<(), String> {
         (option.set)(&mut self.settings, given.clone())?;
         self.settings.given.insert(option.key, given);
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Settings, Vec<Problem>> {
+    fn finish(mut self) -> Result<Settings, Vec<ConfigProblem>> {
         if self.problems.is_empty() {
             for (key, message) in self.settings.contradictions() {
-                let place = self.given.iter().rev().find(|(given, _)| *given == key).map(|(_, place)| place.clone());
+                let place =
+                    self.key_locations.iter().rev().find(|(given, _)| *given == key).map(|(_, place)| place.clone());
                 let place = place.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
                 self.problem(place, key, message);
             }
@@ -356,27 +363,30 @@ impl ConfigReader<'_> {
         Ok(self.settings)
     }
 
-    fn issuer_place(&self) -> IssuerPlace {
+    fn issuer_place(&self) -> IssuerLocation {
         let is_in_file = |place: &ProblemLocation| matches!(place, ProblemLocation::File { .. });
-        let places = || self.given.iter().filter(|(key, _)| *key == ISSUER).map(|(_, place)| place);
+        let places = || self.key_locations.iter().filter(|(key, _)| *key == ISSUER).map(|(_, place)| place);
         let variable = places().find_map(|place| match place {
             ProblemLocation::Environment { variable } => Some(variable.clone()),
             ProblemLocation::File { .. } => None,
         });
-        IssuerPlace {
+        IssuerLocation {
             file: std::path::absolute(self.path).unwrap_or_else(|_| self.path.to_owned()).display().to_string(),
             is_in_file: places().any(is_in_file),
-            has_section: self.given.iter().any(|(key, place)| key.starts_with("cluster.") && is_in_file(place)),
+            has_section: self
+                .key_locations
+                .iter()
+                .any(|(key, place)| key.starts_with("cluster.") && is_in_file(place)),
             variable,
         }
     }
 
     fn problem(&mut self, place: ProblemLocation, key: &str, message: String) {
-        self.problems.push(Problem { place, key: Some(key.to_owned()), message });
+        self.problems.push(ConfigProblem { place, key: Some(key.to_owned()), message });
     }
 
-    fn at(&self, span: Range<usize>) -> ProblemLocation {
-        let line = saved::line_at(self.text.as_bytes(), span.start);
+    fn location_of(&self, span: Range<usize>) -> ProblemLocation {
+        let line = text_files::line_at(self.text.as_bytes(), span.start);
         ProblemLocation::File { path: self.path.to_owned(), line: Some(line) }
     }
 }
@@ -387,17 +397,17 @@ fn without_brackets(kind: OptionKind, value: &str) -> &str {
     inner.filter(|_| kind == OptionKind::List && serde_json::from_str::<Vec<String>>(value).is_err()).unwrap_or(value)
 }
 
-fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
+fn option_value(kind: OptionKind, value: &DeValue<'_>) -> Result<OptionValue, String> {
     match value {
-        DeValue::String(text) => kind.check(Given::Text(text.to_string())),
-        DeValue::Boolean(flag) => kind.check(Given::Flag(*flag)),
+        DeValue::String(text) => kind.check(OptionValue::Text(text.to_string())),
+        DeValue::Boolean(flag) => kind.check(OptionValue::Flag(*flag)),
         DeValue::Integer(digits) => u64::from_str_radix(digits.as_str(), digits.radix())
             .map_err(|_| kind.expected(digits.as_str()))
-            .and_then(|number| kind.check(Given::Number(number))),
+            .and_then(|number| kind.check(OptionValue::Number(number))),
         DeValue::Array(items) => {
             let texts: Option<Vec<String>> =
                 items.iter().map(|item| item.get_ref().as_str().map(str::to_owned)).collect();
-            kind.check(Given::List(texts.ok_or_else(|| kind.expected("an array with non-string values"))?))
+            kind.check(OptionValue::List(texts.ok_or_else(|| kind.expected("an array with non-string values"))?))
         }
         DeValue::Float(_) | DeValue::Datetime(_) | DeValue::Table(_) => {
             Err(kind.expected(format!("a {}", value.type_str())))
@@ -405,21 +415,21 @@ fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
     }
 }
 
-fn unknown(key: &str) -> String {
-    if let Some(suspect) = Suspect::in_invalid(key) {
+fn unknown_key(key: &str) -> String {
+    if let Some(suspect) = SuspiciousChar::in_invalid(key) {
         return format!("unknown key: it contains {suspect}");
     }
     let sections = options::all().filter_map(|option| option.key.split_once('.')).map(|(section, _)| section);
     let keys = options::all().map(|option| option.key);
     let candidates: Vec<&str> = if key.contains('.') { keys.collect() } else { sections.chain(keys).collect() };
-    let likeness = |candidate: &str| {
+    let similarity = |candidate: &str| {
         let whole = strsim::jaro_winkler(key, candidate);
         let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
         let tail = if last(key) == last(candidate) { 1.0 } else { 0.0 };
         f64::max(whole, tail)
     };
-    let nearest = candidates.into_iter().map(|candidate| (likeness(candidate), candidate));
-    match nearest.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(likeness, _)| *likeness >= MIN_LIKENESS) {
+    let nearest = candidates.into_iter().map(|candidate| (similarity(candidate), candidate));
+    match nearest.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(similarity, _)| *similarity >= MIN_SIMILARITY) {
         Some((_, candidate)) => format!("unknown key; did you mean {candidate}?"),
         None => "unknown key; run `symbolon config docs` to list the valid keys".to_owned(),
     }

@@ -9,29 +9,29 @@ use symbolon_core::fault::Invalid;
 use symbolon_core::state::{SectionName, SectionSettings, SettingValue};
 
 use super::fields::{Field, fields};
-use super::options::{self, Given};
-use super::suspects::{self, Consequence};
-use super::upstreams::{self, Draft, GITHUB};
+use super::options::{self, OptionValue};
+use super::suspect_characters::{self, Consequence};
+use super::upstreams::{self, GITHUB, UpstreamDraft};
 use super::{ProblemLocation, Settings, directory};
 
-impl From<SettingValue> for Given {
-    fn from(value: SettingValue) -> Given {
+impl From<SettingValue> for OptionValue {
+    fn from(value: SettingValue) -> OptionValue {
         match value {
-            SettingValue::Text(text) => Given::Text(text),
-            SettingValue::Flag(flag) => Given::Flag(flag),
-            SettingValue::Number(number) => Given::Number(number),
-            SettingValue::List(items) => Given::List(items),
+            SettingValue::Text(text) => OptionValue::Text(text),
+            SettingValue::Flag(flag) => OptionValue::Flag(flag),
+            SettingValue::Number(number) => OptionValue::Number(number),
+            SettingValue::List(items) => OptionValue::List(items),
         }
     }
 }
 
-impl From<Given> for SettingValue {
-    fn from(given: Given) -> SettingValue {
+impl From<OptionValue> for SettingValue {
+    fn from(given: OptionValue) -> SettingValue {
         match given {
-            Given::Text(text) => SettingValue::Text(text),
-            Given::Flag(flag) => SettingValue::Flag(flag),
-            Given::Number(number) => SettingValue::Number(number),
-            Given::List(items) => SettingValue::List(items),
+            OptionValue::Text(text) => SettingValue::Text(text),
+            OptionValue::Flag(flag) => SettingValue::Flag(flag),
+            OptionValue::Number(number) => SettingValue::Number(number),
+            OptionValue::List(items) => SettingValue::List(items),
         }
     }
 }
@@ -95,7 +95,7 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
     let is_open_github = settings.text("type") == "github" && settings.list("allowed_groups").is_empty();
     for field in fields(section).into_iter().filter(|field| !(is_open_github && field.key == "new_users")) {
         let is_github_url = field.key == "base_url" && matches!(section, SectionName::Upstream(_));
-        let default = is_github_url.then(|| Given::Text(GITHUB.to_owned()));
+        let default = is_github_url.then(|| OptionValue::Text(GITHUB.to_owned()));
         let is_default =
             |value: &SettingValue| [default, field.default_given()].contains(&Some(value.clone().into()));
         if settings.values.get(field.key).is_some_and(is_default) {
@@ -105,22 +105,24 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
 }
 
 /// The keys that are set, except uploads, each checked against its type. Keys of a newer release are ignored.
-fn given_values(section: &SectionName, settings: &SectionSettings) -> Result<Vec<(Field, Given)>, Invalid> {
+fn given_values(section: &SectionName, settings: &SectionSettings) -> Result<Vec<(Field, OptionValue)>, Invalid> {
     let mut all = Vec::new();
     for field in fields(section).into_iter().filter(|field| field.upload.is_none()) {
         let given = match field.is_secret {
-            true => settings.secrets.get(field.key).cloned().map(Given::Text),
-            false => settings.values.get(field.key).cloned().map(Given::from),
+            true => settings.secrets.get(field.key).cloned().map(OptionValue::Text),
+            false => settings.values.get(field.key).cloned().map(OptionValue::from),
         };
         let Some(given) = given else { continue };
         let given = field.kind.check(given).map_err(|problem| Invalid::new(field.key, problem))?;
         let strings: Vec<&str> = match &given {
-            Given::Text(text) => vec![text],
-            Given::List(items) => items.iter().map(String::as_str).collect(),
-            Given::Flag(_) | Given::Number(_) => Vec::new(),
+            OptionValue::Text(text) => vec![text],
+            OptionValue::List(items) => items.iter().map(String::as_str).collect(),
+            OptionValue::Flag(_) | OptionValue::Number(_) => Vec::new(),
         };
         let key = format!("{}.{}", table_of(section), field.key);
-        if let Some((suspect, Consequence::Error)) = suspects::find(&key, field.kind, &strings, &strings.concat()) {
+        if let Some((suspect, Consequence::Error)) =
+            suspect_characters::find(&key, field.kind, &strings, &strings.concat())
+        {
             return Err(Invalid::new(field.key, format!("the value contains {suspect}")));
         }
         all.push((field, given));
@@ -160,7 +162,7 @@ pub(crate) fn parse(section: &SectionName, settings: &SectionSettings) -> Result
         let Some(key) = option.key.strip_prefix(&prefix) else { continue };
         let given = given.iter().find(|(field, _)| field.key == key).map(|(_, given)| Ok(given.clone()));
         let given = given.unwrap_or_else(|| option.kind.parse(option.default.unwrap_or_default()));
-        given.and_then(|given| (option.set)(&mut parsed, given)).map_err(|problem| reworded(key, &problem))?;
+        given.and_then(|given| (option.set)(&mut parsed, given)).map_err(|problem| reword_error(key, &problem))?;
     }
     let ca = Some(settings.text("ca").to_owned()).filter(|ca| !ca.is_empty());
     (parsed.mail.ca_pem, parsed.directory.ca_pem) = (ca.clone(), ca);
@@ -169,15 +171,15 @@ pub(crate) fn parse(section: &SectionName, settings: &SectionSettings) -> Result
         return Err(Invalid::new(key, "is required"));
     }
     match parsed.directory.contradictions().into_iter().chain(parsed.mail.contradictions()).next() {
-        Some((key, problem)) => Err(reworded(key.strip_prefix(&prefix).unwrap_or(key), &problem)),
+        Some((key, problem)) => Err(reword_error(key.strip_prefix(&prefix).unwrap_or(key), &problem)),
         None => Ok(parsed),
     }
 }
 
-fn parse_upstream(name: &str, given: Vec<(Field, Given)>, parsed: &mut Settings) -> Result<(), Invalid> {
-    let mut draft = Draft::new(ProblemLocation::File { path: PathBuf::new(), line: None });
+fn parse_upstream(name: &str, given: Vec<(Field, OptionValue)>, parsed: &mut Settings) -> Result<(), Invalid> {
+    let mut draft = UpstreamDraft::new(ProblemLocation::File { path: PathBuf::new(), line: None });
     let given = given.into_iter().map(|(field, given)| (field.key, given));
-    for (key, given) in given.chain([("name", Given::Text(name.to_owned()))]) {
+    for (key, given) in given.chain([("name", OptionValue::Text(name.to_owned()))]) {
         let set = upstreams::find(key).and_then(|field| draft.set(field, given));
         set.map_err(|problem| Invalid::new(key, problem))?;
     }
@@ -189,7 +191,7 @@ fn parse_upstream(name: &str, given: Vec<(Field, Given)>, parsed: &mut Settings)
 }
 
 /// Words a problem of the file's parser for the replicated settings, in which a key contains its secret itself.
-fn reworded(key: &str, problem: &str) -> Invalid {
+fn reword_error(key: &str, problem: &str) -> Invalid {
     let problem = problem.replace(" and mail.password_file", "").replace(".password_file", ".password");
     Invalid::new(key.trim_end_matches("_file").to_owned(), problem)
 }

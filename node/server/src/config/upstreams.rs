@@ -1,4 +1,5 @@
-//! Upstream providers: each `[[upstream]]` of the configuration is one provider at which people may sign in.
+//! The configuration of upstream providers. Each `[[upstream]]` table defines one provider at which users may sign
+//! in.
 
 mod draft;
 
@@ -7,9 +8,9 @@ use std::path::PathBuf;
 use symbolon_core::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use zeroize::Zeroizing;
 
-pub(super) use self::draft::{Draft, GITHUB, types_of};
+pub(super) use self::draft::{GITHUB, UpstreamDraft, types_of};
 use super::Settings;
-use super::options::{Given, OptionKind, filled};
+use super::options::{OptionKind, OptionValue, non_empty};
 use crate::crypto::secret_text;
 
 /// The name of the tables.
@@ -48,12 +49,12 @@ const CLAIMS: &[&str] = &[
 pub struct UpstreamField {
     pub key: &'static str,
     pub kind: OptionKind,
-    /// `None`: it must be given.
+    /// The default value, or `None` if the field is required.
     pub default: Option<&'static str>,
-    /// For people, a sentence.
+    /// The description that the configuration reference shows.
     pub meaning: &'static str,
     /// Stores a checked value in the provider's settings, or returns why the value is invalid.
-    pub set: fn(&mut Upstream, Given) -> Result<(), String>,
+    pub set: fn(&mut Upstream, OptionValue) -> Result<(), String>,
 }
 
 /// All fields, in the order of the documentation.
@@ -104,7 +105,7 @@ pub const FIELDS: &[UpstreamField] = &[
         kind: OptionKind::Text,
         default: None,
         meaning: "Client ID that the provider assigned to this server.",
-        set: |upstream, given| filled(plain(&given.text())).map(|id| upstream.client_id = id),
+        set: |upstream, given| non_empty(trim_pasted(&given.text())).map(|id| upstream.client_id = id),
     },
     UpstreamField {
         key: "client_secret",
@@ -112,7 +113,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Client secret. Required unless `client_secret_file` is set, which it overrides.",
         set: |upstream, given| {
-            let secret = filled(plain(&Zeroizing::new(given.text())))?;
+            let secret = non_empty(trim_pasted(&Zeroizing::new(given.text())))?;
             upstream.client_secret = Zeroizing::new(secret);
             Ok(())
         },
@@ -123,7 +124,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "File containing the client secret. It must not be world-readable, unless it is a secret mounted \
                   into a container. It is read again on reload.",
-        // The path belongs to this node and not to the provider, so `Draft` stores it.
+        // The path belongs to this node and not to the provider, so `UpstreamDraft` stores it.
         set: |_, _| Ok(()),
     },
     UpstreamField {
@@ -179,7 +180,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Name or path of the claim that lists the user's groups at the provider, such as \
                   `realm_access.roles`. Its value is a string, an array of strings, or an object whose keys are the \
                   groups.",
-        set: |upstream, given| filled(given.text()).map(|claim| upstream.groups_claim = claim),
+        set: |upstream, given| non_empty(given.text()).map(|claim| upstream.groups_claim = claim),
     },
     UpstreamField {
         key: "groups",
@@ -201,7 +202,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Groups at the provider, of which a user must belong to at least one. If empty, all of the \
                   provider's users may sign in. For `github`, a group is `ORGANIZATION` or `ORGANIZATION/TEAM`.",
         set: |upstream, given| {
-            let groups = given.list().into_iter().map(|group| filled(plain(&group)));
+            let groups = given.list().into_iter().map(|group| non_empty(trim_pasted(&group)));
             upstream.allowed_groups = groups.collect::<Result<_, String>>()?;
             Ok(())
         },
@@ -308,14 +309,15 @@ pub fn with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf, Stri
     let mut upstreams = settings.upstreams.clone();
     for upstream in upstreams.iter_mut().filter(|upstream| upstream.client_secret.is_empty()) {
         let Some(path) = settings.upstream_secret_files.get(&upstream.name) else { continue };
-        let secret = secret_text::password(path).and_then(|secret| filled(plain(&secret)));
+        let secret = secret_text::password(path).and_then(|secret| non_empty(trim_pasted(&secret)));
         upstream.client_secret = Zeroizing::new(secret.map_err(|problem| (path.clone(), problem))?);
     }
     Ok(upstreams)
 }
 
-/// An id or secret without the blanks around it that come along when it is copied from a page. No provider uses ids or secrets with such blanks.
-fn plain(text: &str) -> String {
+/// Trims the whitespace that copying from a web page adds to an ID or secret. No provider issues values with
+/// surrounding whitespace.
+fn trim_pasted(text: &str) -> String {
     text.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}').to_owned()
 }
 

@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use symbolon_core::characters::Suspect;
+use symbolon_core::characters::SuspiciousChar;
 use symbolon_core::config::StaticUser;
 use symbolon_core::state::text::check_name;
 use symbolon_core::state::{Group, View, name};
 use toml::Spanned;
 
-use super::options::{Opt, OptionKind, filled};
-use super::{Settings, saved};
+use super::options::{Opt, OptionKind, non_empty};
+use super::{Settings, text_files};
 use crate::crypto::password;
 
-/// Users in one file.
+/// The maximum number of users in the file.
 const MAX_USERS: usize = 10_000;
-/// Warnings about one file.
+/// The maximum number of warnings reported for the file.
 const MAX_WARNINGS: usize = 20;
 
 /// The options, in the order of the documentation.
@@ -38,7 +38,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("admins"),
         meaning: "Members of this group are administrators. \
                   This is the initial value: in a cluster, change it with `symbolon group roles`.",
-        set: |s, v| filled(v.text()).map(|text| s.admin_group = text),
+        set: |s, v| non_empty(v.text()).map(|text| s.admin_group = text),
     },
     Opt {
         key: "users.helper_group",
@@ -60,7 +60,7 @@ pub(super) const OPTIONS: &[Opt] = &[
 #[error("{path}{line}: {problem}", path = path.display(), line = line.map(|l| format!(":{l}")).unwrap_or_default())]
 pub struct UsersError {
     pub path: PathBuf,
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: Option<usize>,
     /// A description of the problem, and of how to fix it.
     pub problem: String,
@@ -93,10 +93,10 @@ pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersErro
 /// the names may already identify users and groups.
 pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticUser>, Vec<UsersError>), UsersError> {
     let error = |start: Option<usize>, problem: String| {
-        let line = start.map(|start| saved::line_at(text.as_bytes(), start));
+        let line = start.map(|start| text_files::line_at(text.as_bytes(), start));
         UsersError { path: path.to_owned(), line, problem }
     };
-    saved::check_toml(text, cause_of_invalid).map_err(|(start, problem)| error(Some(start), problem))?;
+    text_files::check_toml(text, cause_of_invalid).map_err(|(start, problem)| error(Some(start), problem))?;
     let users: Users =
         toml::from_str(text).map_err(|e| error(e.span().map(|span| span.start), e.message().to_owned()))?;
     if users.user.len() > MAX_USERS {
@@ -108,7 +108,7 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
         let start = user.span().start;
         let User { name, password_hash, groups, protected } = user.into_inner();
         for (key, value) in [("name", &name)].into_iter().chain(groups.iter().map(|group| ("groups", group))) {
-            let suspect = Suspect::in_identifier(value.get_ref(), text.get(value.span()).unwrap_or_default());
+            let suspect = SuspiciousChar::in_identifier(value.get_ref(), text.get(value.span()).unwrap_or_default());
             let problem = suspect.map(|suspect| format!("{key}: the value contains {suspect}"));
             warnings.extend(problem.map(|problem| (value.span().start, problem)));
         }
@@ -118,7 +118,7 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
         if !names.insert(name.clone()) {
             return Err(error(Some(start), format!("name: {name:?} is used by more than one user")));
         }
-        if let Some(earlier) = forms.insert(name::form(&name), name.clone()) {
+        if let Some(earlier) = forms.insert(name::normalize_name(&name), name.clone()) {
             let problem = format!(
                 "name: {name:?} and {earlier:?} differ only in case or Unicode form, and are separate users: remove \
                  one of the entries if they are the same person"
@@ -139,20 +139,20 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
 }
 
 /// The unintended character in a value that cannot be used.
-fn cause_of_invalid(keys: &[&str], value: &str, source: &str) -> Option<Suspect> {
+fn cause_of_invalid(keys: &[&str], value: &str, source: &str) -> Option<SuspiciousChar> {
     let is_invalid = keys.ends_with(&["password_hash"]) || check_name("name", value).is_err();
-    Suspect::in_identifier(value, source).filter(|_| is_invalid)
+    SuspiciousChar::in_identifier(value, source).filter(|_| is_invalid)
 }
 
 /// If no user is in the group `users.admin_group`: the group with a similar name that the operator may have meant.
-pub fn meant_admin_group<'a>(settings: &Settings, users: &'a [StaticUser]) -> Option<&'a str> {
+pub fn suggest_admin_group<'a>(settings: &Settings, users: &'a [StaticUser]) -> Option<&'a str> {
     let groups = || users.iter().flat_map(|user| user.groups.iter().map(String::as_str));
     let is_there = groups().any(|group| group == settings.admin_group);
-    groups().find(|group| !is_there && name::form(group) == name::form(&settings.admin_group))
+    groups().find(|group| !is_there && name::normalize_name(group) == name::normalize_name(&settings.admin_group))
 }
 
 /// Logs a warning if no group has the name in `users.admin_group`.
-pub fn tell_of_admin_group(state: &View) {
+pub fn warn_if_no_admin_group(state: &View) {
     let wanted = state.admin_group();
     let in_file = state.config.users.iter().flat_map(|user| &user.groups);
     let mut groups = state.all::<Group>("").map(|(name, _)| &**name).chain(in_file.map(String::as_str)).peekable();

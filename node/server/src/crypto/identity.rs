@@ -21,11 +21,11 @@ use crate::storage::permissions::OTHERS;
 
 const HEADER: &str = "symbolon-identity-v1";
 /// The first line of a file that is protected by a key. The second says how the key is derived, the third holds the encrypted content.
-const PROTECTED: &str = "symbolon-identity-v2";
+const PROTECTED_HEADER: &str = "symbolon-identity-v2";
 const CHECKSUM_BYTES: usize = 8;
 /// The longest file that is read, in bytes. A valid one is much shorter.
 const MAX_FILE_BYTES: u64 = 4096;
-/// The shortest key that protects an identity file, in bytes. Somebody who has the disk can try many keys.
+/// The length in bytes below which a key counts as short. An attacker with the disk can guess keys offline.
 const MIN_KEY_BYTES: usize = 12;
 
 /// The reason why the identity cannot be read or written.
@@ -55,7 +55,7 @@ pub enum IdentityError {
         path = path.display()
     )]
     Damaged { path: PathBuf },
-    /// The file is protected, and nobody gave its key.
+    /// The file is encrypted, and no key was provided.
     #[error(
         "node.identity_file: {path} is encrypted, but no key was provided: set node.identity_key_file, the systemd \
          credential symbolon-identity-key or the environment variable SYMBOLON_IDENTITY_KEY, or enter the key at a \
@@ -66,7 +66,7 @@ pub enum IdentityError {
     /// The file is protected by another key.
     #[error("node.identity_file: {path} cannot be decrypted with the provided key", path = path.display())]
     WrongKey { path: PathBuf },
-    /// A key that protects nothing.
+    /// The key or passphrase cannot be used.
     #[error("invalid key or passphrase: {0}")]
     Key(String),
 }
@@ -74,9 +74,9 @@ pub enum IdentityError {
 /// The key that protects an identity file: a passphrase, or the content of a file of random letters.
 #[derive(Clone)]
 pub struct ProtectionKey {
-    meant: Zeroizing<Vec<u8>>,
+    normalized: Zeroizing<Vec<u8>>,
     /// The key with the byte order mark of its file, if there was one: older builds took the mark for a part of the key.
-    saved: Option<Zeroizing<Vec<u8>>>,
+    raw: Option<Zeroizing<Vec<u8>>>,
 }
 
 impl ProtectionKey {
@@ -86,13 +86,13 @@ impl ProtectionKey {
     /// # Errors
     /// The key is empty or too long.
     pub fn new(mut bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, IdentityError> {
-        let meant = secret_text::meant(&bytes);
+        let normalized = secret_text::normalize(&bytes);
         while bytes.last().is_some_and(|byte| b"\r\n".contains(byte)) {
             bytes.pop();
         }
-        let saved = Some(bytes).filter(|saved| *saved != meant);
-        match (1..=MAX_PASSWORD_BYTES).contains(&meant.len()) {
-            true => Ok(ProtectionKey { meant, saved }),
+        let raw = Some(bytes).filter(|raw| *raw != normalized);
+        match (1..=MAX_PASSWORD_BYTES).contains(&normalized.len()) {
+            true => Ok(ProtectionKey { normalized, raw }),
             false => Err(IdentityError::Key(format!("must be 1 to {MAX_PASSWORD_BYTES} bytes long"))),
         }
     }
@@ -102,12 +102,12 @@ impl ProtectionKey {
     /// # Errors
     /// The parameters are malformed, or cost too much.
     pub fn derived(&self, derivation: &str) -> Result<Secret32, IdentityError> {
-        derive(&self.meant, derivation).map_err(IdentityError::Key)
+        derive(&self.normalized, derivation).map_err(IdentityError::Key)
     }
 
-    /// Whether somebody who has the disk could soon guess the key.
+    /// Whether the key is short enough for an attacker with the disk to guess it offline.
     pub fn is_short(&self) -> bool {
-        self.meant.len() < MIN_KEY_BYTES
+        self.normalized.len() < MIN_KEY_BYTES
     }
 }
 
@@ -119,13 +119,14 @@ impl fmt::Debug for ProtectionKey {
 
 /// Whether the identity file is protected by a key. False for an unreadable file; [`load`] reports that error.
 pub fn is_protected(path: &Path) -> bool {
-    let mut begin = [0; PROTECTED.len()];
-    fs::File::open(path).and_then(|mut file| file.read_exact(&mut begin)).is_ok() && begin == *PROTECTED.as_bytes()
+    let mut begin = [0; PROTECTED_HEADER.len()];
+    fs::File::open(path).and_then(|mut file| file.read_exact(&mut begin)).is_ok()
+        && begin == *PROTECTED_HEADER.as_bytes()
 }
 
 /// Whether this is the content of an identity file that is protected by a key.
 pub fn is_protected_text(bytes: &[u8]) -> bool {
-    bytes.starts_with(PROTECTED.as_bytes())
+    bytes.starts_with(PROTECTED_HEADER.as_bytes())
 }
 
 /// Reads the identity. The key is used only if the file is protected. The file's group may have access, because that is
@@ -160,15 +161,15 @@ pub fn parse(
     }
     let derivation = match head.split_once('\n') {
         None if head == HEADER => return IdentityKeys::from_bytes(crypto, body).ok_or_else(damaged),
-        Some((PROTECTED, derivation)) => derivation,
+        Some((PROTECTED_HEADER, derivation)) => derivation,
         _ => return Err(damaged()),
     };
     let key = key.ok_or_else(|| IdentityError::Locked { path: path.to_owned() })?;
-    let (nonce, sealed) = body.split_first_chunk().ok_or_else(damaged)?;
-    for form in [&key.meant].into_iter().chain(&key.saved) {
+    let (nonce, ciphertext) = body.split_first_chunk().ok_or_else(damaged)?;
+    for form in [&key.normalized].into_iter().chain(&key.raw) {
         let derived = derive(form, derivation).map_err(|_| damaged())?;
-        if let Some(opened) = crypto.aead.open(&derived, nonce, head.as_bytes(), sealed) {
-            return IdentityKeys::from_bytes(crypto, &opened).ok_or_else(damaged);
+        if let Some(plaintext) = crypto.aead.open(&derived, nonce, head.as_bytes(), ciphertext) {
+            return IdentityKeys::from_bytes(crypto, &plaintext).ok_or_else(damaged);
         }
     }
     Err(IdentityError::WrongKey { path: path.to_owned() })
@@ -176,7 +177,7 @@ pub fn parse(
 
 /// Writes a new identity durably. Fails if the file exists.
 pub fn create(path: &Path, keys: &IdentityKeys) -> Result<(), IdentityError> {
-    let text = plain(keys);
+    let text = encode_plain(keys);
     write_new(path, text.as_bytes(), 0o600).map_err(|source| IdentityError::Io { path: path.to_owned(), source })
 }
 
@@ -188,8 +189,8 @@ pub fn rewrite(
     crypto: &Crypto,
 ) -> Result<(), IdentityError> {
     let text = match key {
-        Some(key) => protected(keys, key, crypto)?,
-        None => plain(keys),
+        Some(key) => encode_protected(keys, key, crypto)?,
+        None => encode_plain(keys),
     };
     // Check that the new content can be read back before it replaces a working identity file.
     let read = parse(path, text.as_bytes(), key, crypto)?;
@@ -197,17 +198,21 @@ pub fn rewrite(
     write_over(path, text.as_bytes(), 0o600).map_err(|source| IdentityError::Io { path: path.to_owned(), source })
 }
 
-fn plain(keys: &IdentityKeys) -> Zeroizing<String> {
+fn encode_plain(keys: &IdentityKeys) -> Zeroizing<String> {
     let body = with_checksum(keys.to_bytes().as_slice());
     Zeroizing::new(format!("{HEADER}\n{}\n", &*body))
 }
 
-fn protected(keys: &IdentityKeys, key: &ProtectionKey, crypto: &Crypto) -> Result<Zeroizing<String>, IdentityError> {
+fn encode_protected(
+    keys: &IdentityKeys,
+    key: &ProtectionKey,
+    crypto: &Crypto,
+) -> Result<Zeroizing<String>, IdentityError> {
     let derivation = new_derivation(crypto);
-    let derived = derive(&key.meant, &derivation).map_err(IdentityError::Key)?;
-    let (head, nonce) = (format!("{PROTECTED}\n{derivation}"), crypto.bytes::<12>());
-    let sealed = crypto.aead.seal(&derived, &nonce, head.as_bytes(), keys.to_bytes().as_slice());
-    let body = with_checksum(&[&nonce[..], &sealed].concat());
+    let derived = derive(&key.normalized, &derivation).map_err(IdentityError::Key)?;
+    let (head, nonce) = (format!("{PROTECTED_HEADER}\n{derivation}"), crypto.bytes::<12>());
+    let ciphertext = crypto.aead.seal(&derived, &nonce, head.as_bytes(), keys.to_bytes().as_slice());
+    let body = with_checksum(&[&nonce[..], &ciphertext].concat());
     Ok(Zeroizing::new(format!("{head}\n{}\n", &*body)))
 }
 
@@ -220,36 +225,36 @@ fn with_checksum(content: &[u8]) -> Zeroizing<String> {
 
 /// Writes a file completely or not at all, and syncs it and its directory. Fails if the file exists.
 pub fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let beside = write_beside(path, bytes, mode)?;
+    let temporary = write_temporary(path, bytes, mode)?;
     // Unlike a rename, a hard link never replaces an existing file.
-    let linked = fs::hard_link(&beside, path);
-    fs::remove_file(&beside)?;
+    let linked = fs::hard_link(&temporary, path);
+    fs::remove_file(&temporary)?;
     linked?;
     sync_directory(path)
 }
 
 /// Writes a file completely or not at all, and syncs it and its directory. Replaces the file if it exists.
 pub fn write_over(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    fs::rename(write_beside(path, bytes, mode)?, path)?;
+    fs::rename(write_temporary(path, bytes, mode)?, path)?;
     sync_directory(path)
 }
 
 /// Writes and syncs a file beside this one, and returns its path.
-fn write_beside(path: &Path, bytes: &[u8], mode: u32) -> io::Result<PathBuf> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".new");
-    let beside = PathBuf::from(beside);
+fn write_temporary(path: &Path, bytes: &[u8], mode: u32) -> io::Result<PathBuf> {
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(".new");
+    let temporary = PathBuf::from(temporary);
     // A crash may have left this name behind, even as a second name of the finished file. So it is removed, and the
     // file behind it is never written.
-    match fs::remove_file(&beside) {
+    match fs::remove_file(&temporary) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
         _ => {}
     }
-    let mut file = OpenOptions::new().create_new(true).write(true).mode(mode).open(&beside)?;
+    let mut file = OpenOptions::new().create_new(true).write(true).mode(mode).open(&temporary)?;
     match file.write_all(bytes).and_then(|()| file.sync_all()) {
-        Ok(()) => Ok(beside),
+        Ok(()) => Ok(temporary),
         Err(problem) => {
-            fs::remove_file(&beside)?;
+            fs::remove_file(&temporary)?;
             Err(problem)
         }
     }

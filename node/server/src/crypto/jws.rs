@@ -31,25 +31,25 @@ pub struct AwsJws {
 /// The state of the RSA key that is generated in the background.
 #[derive(Default)]
 enum NextRsaKey {
-    /// Nobody asked.
+    /// No key has been requested.
     #[default]
     None,
-    /// A thread makes it.
-    UnderWay,
+    /// A background thread is generating the key.
+    Generating,
     /// The generated key in PKCS #8, waiting to be fetched.
     Ready(Zeroizing<Vec<u8>>),
 }
 
-struct RsaSigning {
+struct RsaSigner {
     pair: RsaKeyPair,
     random: SystemRandom,
 }
 
-struct EdSigning(Ed25519KeyPair);
+struct Ed25519Signer(Ed25519KeyPair);
 
-struct MlDsaSigning(PqdsaKeyPair);
+struct MlDsaSigner(PqdsaKeyPair);
 
-struct Verifying(ParsedPublicKey);
+struct JwsVerifier(ParsedPublicKey);
 
 impl JwsKeys for AwsJws {
     fn generate(&self, algorithm: JwsAlgorithm, random: &dyn Random) -> Option<Zeroizing<Vec<u8>>> {
@@ -72,12 +72,12 @@ impl JwsKeys for AwsJws {
                 if !pair.public_key().as_ref().ends_with(&EXPONENT_DER) {
                     return None;
                 }
-                Some(Arc::new(RsaSigning { pair, random: SystemRandom::new() }))
+                Some(Arc::new(RsaSigner { pair, random: SystemRandom::new() }))
             }
-            JwsAlgorithm::EdDsa => Some(Arc::new(EdSigning(Ed25519KeyPair::from_seed_unchecked(private).ok()?))),
+            JwsAlgorithm::EdDsa => Some(Arc::new(Ed25519Signer(Ed25519KeyPair::from_seed_unchecked(private).ok()?))),
             JwsAlgorithm::MlDsa44 => {
                 let pair = PqdsaKeyPair::from_seed(&ML_DSA_44_SIGNING, private).ok()?;
-                Some(Arc::new(MlDsaSigning(pair)))
+                Some(Arc::new(MlDsaSigner(pair)))
             }
         }
     }
@@ -92,7 +92,7 @@ impl JwsKeys for AwsJws {
             JwsPublicKey::EdDsa(point) => ParsedPublicKey::new(&ED25519, point),
             JwsPublicKey::MlDsa44(key) => ParsedPublicKey::new(&ML_DSA_44, key),
         };
-        Some(Arc::new(Verifying(key.ok()?)))
+        Some(Arc::new(JwsVerifier(key.ok()?)))
     }
 
     fn is_signed_by(&self, key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool {
@@ -115,7 +115,7 @@ impl AwsJws {
         let mut next = locked(&self.next);
         match std::mem::take(&mut *next) {
             NextRsaKey::Ready(key) => return Some(key),
-            NextRsaKey::UnderWay => *next = NextRsaKey::UnderWay,
+            NextRsaKey::Generating => *next = NextRsaKey::Generating,
             NextRsaKey::None => {
                 let shared = self.next.clone();
                 let thread = std::thread::Builder::new().name("rsa-key".to_owned()).spawn(move || {
@@ -123,7 +123,7 @@ impl AwsJws {
                     *locked(&shared) = made.map_or(NextRsaKey::None, NextRsaKey::Ready);
                 });
                 match thread {
-                    Ok(_) => *next = NextRsaKey::UnderWay,
+                    Ok(_) => *next = NextRsaKey::Generating,
                     Err(problem) => {
                         tracing::warn!(%problem, "cannot start a thread to generate an RSA key; will retry")
                     }
@@ -143,7 +143,7 @@ fn new_rsa_key() -> Option<Zeroizing<Vec<u8>>> {
     Some(Zeroizing::new(pair.as_der().ok()?.as_ref().to_vec()))
 }
 
-impl JwsSigning for RsaSigning {
+impl JwsSigning for RsaSigner {
     fn sign(&self, message: &[u8]) -> Vec<u8> {
         let mut signature = vec![0; self.pair.public_modulus_len()];
         let signed = self.pair.sign(&RSA_PKCS1_SHA256, &self.random, message, &mut signature);
@@ -159,7 +159,7 @@ impl JwsSigning for RsaSigning {
     }
 }
 
-impl JwsSigning for MlDsaSigning {
+impl JwsSigning for MlDsaSigner {
     fn sign(&self, message: &[u8]) -> Vec<u8> {
         let mut signature = vec![0; self.0.algorithm().signature_len()];
         let length = self.0.sign(message, &mut signature).expect("there is room for a signature");
@@ -172,7 +172,7 @@ impl JwsSigning for MlDsaSigning {
     }
 }
 
-impl JwsSigning for EdSigning {
+impl JwsSigning for Ed25519Signer {
     fn sign(&self, message: &[u8]) -> Vec<u8> {
         self.0.sign(message).as_ref().to_vec()
     }
@@ -182,7 +182,7 @@ impl JwsSigning for EdSigning {
     }
 }
 
-impl JwsVerifying for Verifying {
+impl JwsVerifying for JwsVerifier {
     fn verify(&self, message: &[u8], signature: &[u8]) -> bool {
         self.0.verify_sig(message, signature).is_ok()
     }

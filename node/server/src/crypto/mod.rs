@@ -5,4 +5,4 @@ pub mod jws;
 pub mod password;
 pub mod provider;
 pub mod secret_text;
-pub(crate) mod verified;
+pub(crate) mod signature_cache;

@@ -8,7 +8,7 @@ use argon2::{Algorithm, Argon2, Block, Params, Version};
 use subtle::ConstantTimeEq;
 use symbolon_core::crypto::{Crypto, Secret32};
 use symbolon_core::login::foreign_hash::{self, Scheme};
-use symbolon_core::state::name::password_form;
+use symbolon_core::state::name::normalize_password;
 use zeroize::Zeroizing;
 
 /// Memory for hashes that this program creates, in KiB.
@@ -42,8 +42,13 @@ pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
     }
     let params = Params::new(MEMORY_KIB, PASSES, 1, Some(OUTPUT_BYTES)).expect("the parameters are within RFC 9106");
     let salt = crypto.bytes::<SALT_BYTES>();
-    let output =
-        compute(password_form(password).as_bytes(), salt.as_slice(), &params, Algorithm::Argon2id, OUTPUT_BYTES)?;
+    let output = compute(
+        normalize_password(password).as_bytes(),
+        salt.as_slice(),
+        &params,
+        Algorithm::Argon2id,
+        OUTPUT_BYTES,
+    )?;
     let phc = PasswordHash {
         algorithm: Algorithm::Argon2id.ident(),
         version: Some(Version::V0x13.into()),
@@ -56,7 +61,7 @@ pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
 
 /// Checks that a string is an Argon2id hash within the cost limits.
 pub fn check_form(phc: &str) -> Result<(), String> {
-    Parsed::read(phc).map(drop)
+    ParsedHash::read(phc).map(drop)
 }
 
 /// Returns true if the password matches the hash. A hash that both [`check_form`] and [`foreign_hash::parse`] refuse
@@ -68,17 +73,17 @@ pub fn verify(password: &str, phc: &str) -> bool {
     if password.is_empty() || password.len() > MAX_PASSWORD_BYTES {
         return false;
     }
-    let Ok(parsed) = Parsed::read(phc) else {
+    let Ok(parsed) = ParsedHash::read(phc) else {
         return foreign_hash::parse(phc).is_ok_and(|hash| foreign::verify(password, &hash));
     };
-    let form = password_form(password);
-    parsed.is_of(&form) || *form != *password && parsed.is_of(password)
+    let form = normalize_password(password);
+    parsed.matches(&form) || *form != *password && parsed.matches(password)
 }
 
 /// At most how many times longer [`verify`] takes for this password than for one of 16 ASCII characters.
 pub(crate) fn relative_cost(password: &str, scheme: Scheme) -> u32 {
     match scheme {
-        Scheme::Argon2 { .. } if *password_form(password) != *password => 2,
+        Scheme::Argon2 { .. } if *normalize_password(password) != *password => 2,
         Scheme::ShaCrypt { .. } => 1 + password.len().min(foreign::MAX_SHA_CRYPT_PASSWORD_BYTES) as u32 / 40,
         _ => 1,
     }
@@ -103,44 +108,44 @@ pub fn new_derivation(crypto: &Crypto) -> String {
 /// # Errors
 /// The parameters are malformed, or cost too much.
 pub fn derive(passphrase: &[u8], derivation: &str) -> Result<Secret32, String> {
-    let (params, salt, _) = read(derivation)?;
+    let (params, salt, _) = parse_phc(derivation)?;
     let key = compute(passphrase, salt.as_ref(), &params, Algorithm::Argon2id, OUTPUT_BYTES)?;
     Ok(Zeroizing::new(key.as_slice().try_into().expect("as long as was asked for")))
 }
 
-struct Parsed {
+struct ParsedHash {
     params: Params,
     salt: Salt,
     output: Output,
 }
 
-impl Parsed {
-    fn read(phc: &str) -> Result<Parsed, String> {
-        let (params, salt, output) = read(phc)?;
-        Ok(Parsed { params, salt, output: output.ok_or_else(wrong)? })
+impl ParsedHash {
+    fn read(phc: &str) -> Result<ParsedHash, String> {
+        let (params, salt, output) = parse_phc(phc)?;
+        Ok(ParsedHash { params, salt, output: output.ok_or_else(invalid_hash)? })
     }
 
-    fn is_of(&self, password: &str) -> bool {
-        let Parsed { params, salt, output } = self;
+    fn matches(&self, password: &str) -> bool {
+        let ParsedHash { params, salt, output } = self;
         compute(password.as_bytes(), salt.as_ref(), params, Algorithm::Argon2id, output.len())
             .is_ok_and(|computed| bool::from(computed.ct_eq(output.as_bytes())))
     }
 }
 
 /// The parts of a PHC string whose cost is within the limits.
-fn read(phc: &str) -> Result<(Params, Salt, Option<Output>), String> {
-    let parsed = PasswordHash::new(phc).map_err(|_| wrong())?;
+fn parse_phc(phc: &str) -> Result<(Params, Salt, Option<Output>), String> {
+    let parsed = PasswordHash::new(phc).map_err(|_| invalid_hash())?;
     if parsed.algorithm != Algorithm::Argon2id.ident() || parsed.version != Some(Version::V0x13.into()) {
-        return Err(wrong());
+        return Err(invalid_hash());
     }
-    let params = Params::try_from(&parsed).map_err(|_| wrong())?;
+    let params = Params::try_from(&parsed).map_err(|_| invalid_hash())?;
     if params.m_cost() > MAX_MEMORY_KIB || params.t_cost() > MAX_PASSES || params.p_cost() > MAX_LANES {
         return Err(format!("exceeds the Argon2 cost limits m={MAX_MEMORY_KIB}, t={MAX_PASSES}, p={MAX_LANES}"));
     }
-    Ok((params, parsed.salt.ok_or_else(wrong)?, parsed.hash))
+    Ok((params, parsed.salt.ok_or_else(invalid_hash)?, parsed.hash))
 }
 
-fn wrong() -> String {
+fn invalid_hash() -> String {
     "is not an Argon2id hash in PHC format; create one with `symbolon user hash`".to_owned()
 }
 

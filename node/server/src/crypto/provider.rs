@@ -14,7 +14,7 @@ use symbolon_core::crypto::{
 use zeroize::Zeroizing;
 
 use crate::crypto::jws::AwsJws;
-use crate::crypto::verified::{Name, Verified};
+use crate::crypto::signature_cache::{SignatureCache, SignatureDigest};
 
 /// The cryptography of a production node.
 pub fn production() -> Crypto {
@@ -33,18 +33,18 @@ impl Random for AwsRandom {
 
 #[derive(Default)]
 struct AwsEcdsa {
-    verified: Arc<Verified>,
+    verified: Arc<SignatureCache>,
 }
 struct AwsSigningKey {
     pair: EcdsaKeyPair,
     point: PublicPoint,
     random: SystemRandom,
-    verified: Arc<Verified>,
+    verified: Arc<SignatureCache>,
 }
 struct AwsVerifyingKey {
     key: ParsedPublicKey,
     point: PublicPoint,
-    verified: Arc<Verified>,
+    verified: Arc<SignatureCache>,
 }
 
 impl Ecdsa for AwsEcdsa {
@@ -68,8 +68,8 @@ impl SigningKey for AwsSigningKey {
         let signature = signature.as_ref().try_into().expect("the fixed format of P-256 has 64 bytes");
         let signature = normalize_s(&signature).expect("a fresh signature is well-formed");
         // The node's own signatures are remembered as valid, since most tokens that it signs come back to it.
-        if let Some(name) = Name::of(&self.point, message, &signature) {
-            self.verified.add(name);
+        if let Some(cache_key) = SignatureDigest::of(&self.point, message, &signature) {
+            self.verified.add(cache_key);
         }
         signature
     }
@@ -81,15 +81,15 @@ impl SigningKey for AwsSigningKey {
 
 impl VerifyingKey for AwsVerifyingKey {
     fn verify(&self, message: &[u8], signature: &Signature) -> bool {
-        let name = Name::of(&self.point, message, signature);
-        if name.is_some_and(|name| self.verified.has(name)) {
+        let cache_key = SignatureDigest::of(&self.point, message, signature);
+        if cache_key.is_some_and(|cache_key| self.verified.has(cache_key)) {
             return true;
         }
-        let is_good = is_low_s(signature) && self.key.verify_sig(message, signature).is_ok();
-        if let Some(name) = name.filter(|_| is_good) {
-            self.verified.add(name);
+        let is_valid = is_low_s(signature) && self.key.verify_sig(message, signature).is_ok();
+        if let Some(cache_key) = cache_key.filter(|_| is_valid) {
+            self.verified.add(cache_key);
         }
-        is_good
+        is_valid
     }
 
     fn public(&self) -> PublicPoint {

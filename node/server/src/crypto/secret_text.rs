@@ -10,9 +10,9 @@ use zeroize::{Zeroize, Zeroizing};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 
 /// Where Docker mounts secrets.
-const MOUNTED: &str = "/run/secrets/";
+const DOCKER_SECRETS_DIR: &str = "/run/secrets/";
 /// The directory to which the symlinks of a mounted Kubernetes secret point.
-const VERSIONED: &str = "..data/";
+const KUBERNETES_DATA_DIR: &str = "..data/";
 
 /// Why a file holds no secret that can be used.
 #[derive(Debug, thiserror::Error)]
@@ -30,16 +30,16 @@ pub enum SecretFileError {
 
 /// The secret in these bytes: without a byte order mark and without trailing line endings. Text in UTF-16, as the `>`
 /// of PowerShell writes it, becomes UTF-8.
-pub fn meant(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
-    let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+pub fn normalize(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
+    let from_utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let mut units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| unit(*pair)).collect();
         let text = String::from_utf16(&units).map(String::into_bytes);
         units.zeroize();
         text.ok()
     };
     let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
+        [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),
         _ => None,
     };
     let mut text =
@@ -50,13 +50,13 @@ pub fn meant(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
     text
 }
 
-/// Reads a secret of at most `most` bytes from a file that the user of this process or its group alone may read. A
-/// secret that a container gets from outside may have any mode, since nobody can change the mode inside the container.
+/// Reads a secret of at most `max_bytes` from a file that only its owner and group may access. A secret mounted into
+/// a container may have any mode, because the mode cannot be changed from inside the container.
 ///
 /// # Errors
 /// The file cannot be read, is too long, or can be read by everybody.
-pub fn read(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
-    Ok(meant(&saved(path, most)?))
+pub fn read(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
+    Ok(normalize(&read_raw(path, max_bytes)?))
 }
 
 /// Reads a password by which this node signs in elsewhere.
@@ -64,7 +64,7 @@ pub fn read(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileErro
 /// # Errors
 /// A message: an error of [`read`], or the file contains no text.
 pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
-    let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|flaw| flaw.to_string())?;
+    let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|error| error.to_string())?;
     match std::str::from_utf8(&secret) {
         Ok("") => Err("is empty".to_owned()),
         Ok(password) if password.contains('\0') => {
@@ -79,15 +79,15 @@ pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
 ///
 /// # Errors
 /// The errors of [`read`].
-pub fn saved(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
+pub fn read_raw(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
     let metadata = fs::metadata(path)?;
     let mode = metadata.permissions().mode() & 0o777;
     // A pipe has no mode.
     if metadata.is_file() && mode & 0o007 != 0 && !is_mounted(path, mode) {
         return Err(SecretFileError::Mode(mode));
     }
-    if metadata.len() > most {
-        return Err(SecretFileError::Long(most));
+    if metadata.len() > max_bytes {
+        return Err(SecretFileError::Long(max_bytes));
     }
     Ok(Zeroizing::new(fs::read(path)?))
 }
@@ -95,6 +95,12 @@ pub fn saved(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileErr
 /// Whether the file is a secret of a container: nobody can write it, or it is where Docker and Kubernetes mount
 /// secrets.
 fn is_mounted(path: &Path, mode: u32) -> bool {
-    let leads_to: Option<PathBuf> = fs::read_link(path).ok();
-    mode & 0o222 == 0 || path.starts_with(MOUNTED) || leads_to.is_some_and(|target| target.starts_with(VERSIONED))
+    let link_target: Option<PathBuf> = fs::read_link(path).ok();
+    mode & 0o222 == 0
+        || path.starts_with(DOCKER_SECRETS_DIR)
+        || link_target.is_some_and(|target| target.starts_with(KUBERNETES_DATA_DIR))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{normalize as meant, read_raw as saved};

@@ -22,18 +22,19 @@ pub(super) const ATTRIBUTES: &[&str] = &[
 ];
 
 /// Flags of `userAccountControl` for accounts of machines and of other domains (MS-ADTS, section 2.2.16).
-const NO_PERSON: u32 = 0x800 | 0x1000 | 0x2000;
+const MACHINE_OR_TRUST_ACCOUNT: u32 = 0x800 | 0x1000 | 0x2000;
 const IS_DISABLED: u32 = 2;
 /// Seconds from 1601, where Active Directory begins to count, to 1970.
 const SINCE_1601_S: u64 = 11_644_473_600;
 
 /// Whether the account is that of a person, and not of a computer.
 pub(super) fn is_person(entry: &SearchEntry) -> bool {
-    !values(entry, "objectClass").any(|class| class.eq_ignore_ascii_case("computer")) && !has_flag(entry, NO_PERSON)
+    !values(entry, "objectClass").any(|class| class.eq_ignore_ascii_case("computer"))
+        && !has_flag(entry, MACHINE_OR_TRUST_ACCOUNT)
 }
 
 /// Whether an administrator locked the account, or it is outside its validity period.
-pub(super) fn is_over(entry: &SearchEntry, now: Wall) -> bool {
+pub(super) fn is_inactive(entry: &SearchEntry, now: Wall) -> bool {
     let is_past = |attribute: &str| values(entry, attribute).any(|time| is_before(time, now));
     is_locked(entry)
         || values(entry, "accountExpires").any(|ticks| has_expired(ticks, now))
@@ -45,7 +46,7 @@ pub(super) fn is_over(entry: &SearchEntry, now: Wall) -> bool {
 
 /// Whether the password has to be changed before it is used. FreeIPA accepts such a password over LDAP, and only
 /// Kerberos refuses it.
-pub(super) fn has_old_password(entry: &SearchEntry, now: Wall) -> bool {
+pub(super) fn has_expired_password(entry: &SearchEntry, now: Wall) -> bool {
     values(entry, "krbPasswordExpiration").any(|time| is_before(time, now))
 }
 
@@ -58,7 +59,7 @@ fn is_locked(entry: &SearchEntry) -> bool {
 }
 
 fn has_flag(entry: &SearchEntry, flag: u32) -> bool {
-    // The number is signed there.
+    // Active Directory stores the flags as a signed integer.
     let mut flags = values(entry, "userAccountControl").filter_map(|flags| flags.parse::<i64>().ok());
     flags.any(|flags| flags & i64::from(flag) != 0)
 }
@@ -76,11 +77,11 @@ fn has_reached_day(day: &str, now: Wall) -> bool {
 
 /// Whether a time of the directory has passed. A time that cannot be parsed counts as passed, to be safe.
 fn is_before(time: &str, now: Wall) -> bool {
-    seconds(time).is_none_or(|time| time <= i64::try_from(now.seconds()).unwrap_or(i64::MAX))
+    parse_generalized_time(time).is_none_or(|time| time <= i64::try_from(now.seconds()).unwrap_or(i64::MAX))
 }
 
 /// A generalized time (RFC 4517, section 3.3.13) in seconds since 1970.
-fn seconds(text: &str) -> Option<i64> {
+fn parse_generalized_time(text: &str) -> Option<i64> {
     let end = text.find(|char: char| !char.is_ascii_digit()).filter(|end| [10, 12, 14].contains(end))?;
     let number = |from: usize, to: usize| {
         text.get(from..to.min(end)).filter(|n| !n.is_empty()).map_or(Some(0), |n| n.parse::<i64>().ok())

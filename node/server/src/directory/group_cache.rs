@@ -53,7 +53,10 @@ impl GroupCache {
                 self.add_indirect(session, &base, person, found).await?;
             }
         }
-        Ok(all.iter().map(|found| (found.entries.len() <= MAX_GROUPS).then(|| found.meaning(settings))).collect())
+        Ok(all
+            .iter()
+            .map(|found| (found.entries.len() <= MAX_GROUPS).then(|| found.apply_mappings(settings)))
+            .collect())
     }
 
     /// Adds the groups under `base` that list these people as members.
@@ -67,7 +70,7 @@ impl GroupCache {
         let (mut terms, mut keys) = (Vec::new(), Vec::new());
         for person in people {
             let uid = values(person, "uid").next();
-            terms.push(groups::holders(std::slice::from_ref(&person.dn), uid));
+            terms.push(groups::member_filter(std::slice::from_ref(&person.dn), uid));
             keys.push([dn_key(&person.dn), uid.map(hash)]);
         }
         for group in session.search_any(base, "", &terms, &["1.1"]).await? {
@@ -99,7 +102,7 @@ impl GroupCache {
         while let Some(group) = next.pop().filter(|_| found.entries.len() <= MAX_GROUPS) {
             let filter = match is_active_directory {
                 true => format!("({IN_CHAIN}={})", ldap_escape(group.as_str())),
-                false => groups::holders(&[group], None),
+                false => groups::member_filter(&[group], None),
             };
             let new = found.add(self.search(session, base, &filter).await?.iter().map(String::as_str));
             // Active Directory has already followed the nesting.

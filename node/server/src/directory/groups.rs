@@ -1,5 +1,4 @@
-//! The LDAP groups of a person: direct groups, the groups that contain those, and the primary group of Active
-//! Directory.
+//! Resolves a user's LDAP groups: direct groups, the groups that contain those, and Active Directory's primary group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,7 +8,7 @@ use symbolon_core::state::text::check_name;
 
 use super::server::{LdapSession, ServerKind, bytes, values};
 use crate::config;
-use crate::pki::dn::{self, Dn, folded};
+use crate::pki::dn::{self, Dn, normalize_value};
 
 /// The LDAP attributes of a person that are needed to find their groups.
 pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
@@ -17,9 +16,9 @@ pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
 /// The most groups of one person that are read.
 pub(super) const MAX_GROUPS: usize = 1024;
 /// The deepest nesting of groups in groups that is followed.
-const MAX_STEPS: usize = 16;
+const MAX_DEPTH: usize = 16;
 /// The maximum number of groups in the filter of one LDAP search.
-const AT_ONCE: usize = 50;
+const GROUPS_PER_SEARCH: usize = 50;
 /// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
 pub(super) const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
 
@@ -36,24 +35,24 @@ pub(super) struct Groups {
     ignored: Vec<String>,
 }
 
-/// Finds the groups of a person. It searches only if the configuration gives groups of the directory a meaning.
-pub(super) async fn of(
+/// Finds a user's groups. It searches only if the configuration maps LDAP groups or subtrees.
+pub(super) async fn resolve(
     session: &mut LdapSession,
     settings: &config::DirectorySettings,
-    person: &SearchEntry,
+    user: &SearchEntry,
 ) -> Result<Groups, String> {
     if settings.groups.is_empty() && settings.group_branches.is_empty() {
         return Ok(Groups::default());
     }
     let mut found = FoundGroups::default();
-    found.add(values(person, &settings.groups_attribute));
+    found.add(values(user, &settings.groups_attribute));
     for base in bases(settings) {
         match session.kind {
-            ServerKind::ActiveDirectory => found.add_in_chain(session, &base, person).await?,
-            ServerKind::Ds389 | ServerKind::Usual => found.walk(session, &base, person, settings).await?,
+            ServerKind::ActiveDirectory => found.add_in_chain(session, &base, user).await?,
+            ServerKind::Ds389 | ServerKind::Generic => found.walk(session, &base, user, settings).await?,
         }
     }
-    let groups = found.meaning(settings);
+    let groups = found.apply_mappings(settings);
     for group in &groups.ignored {
         tracing::warn!(group, "ignoring an LDAP group whose name is not a valid group name");
     }
@@ -78,7 +77,7 @@ pub(super) struct FoundGroups {
     /// Groups with a distinguished name, as the directory writes it.
     pub entries: BTreeMap<Dn, String>,
     /// The names of all groups as text, also those that are no distinguished names.
-    words: BTreeSet<String>,
+    folded_names: BTreeSet<String>,
 }
 
 impl FoundGroups {
@@ -86,7 +85,7 @@ impl FoundGroups {
     pub(super) fn add<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Vec<String> {
         let mut new = Vec::new();
         for name in names {
-            self.words.insert(folded(name));
+            self.folded_names.insert(normalize_value(name));
             let Some(dn) = Dn::parse(name) else { continue };
             if self.entries.insert(dn, name.to_owned()).is_none() {
                 new.push(name.to_owned());
@@ -99,13 +98,13 @@ impl FoundGroups {
         &mut self,
         session: &mut LdapSession,
         base: &str,
-        person: &SearchEntry,
+        user: &SearchEntry,
     ) -> Result<(), String> {
-        let mut filter = format!("(|({IN_CHAIN}={})", ldap_escape(person.dn.as_str()));
-        if let Some(sid) = primary_group(person) {
+        let mut filter = format!("(|({IN_CHAIN}={})", ldap_escape(user.dn.as_str()));
+        if let Some(sid) = primary_group(user) {
             write!(filter, "(objectSid={sid})").expect("memory");
             // The primary group may lie outside of `base`, and still be a member of groups below it.
-            let primary = search(session, domain(&person.dn), &format!("(objectSid={sid})")).await?;
+            let primary = search(session, domain(&user.dn), &format!("(objectSid={sid})")).await?;
             for group in &primary {
                 write!(filter, "({IN_CHAIN}={})", ldap_escape(group.as_str())).expect("memory");
             }
@@ -120,19 +119,19 @@ impl FoundGroups {
         &mut self,
         session: &mut LdapSession,
         base: &str,
-        person: &SearchEntry,
+        user: &SearchEntry,
         settings: &config::DirectorySettings,
     ) -> Result<(), String> {
-        // There `memberOf` names them all.
+        // In 389 Directory Server, `memberOf` already includes nested groups.
         if session.kind == ServerKind::Ds389 && settings.groups_base.is_empty() {
             return Ok(());
         }
-        let mut next: Vec<String> = self.entries.values().cloned().chain([person.dn.clone()]).collect();
-        let mut uid = values(person, "uid").next();
-        for _ in 0..MAX_STEPS {
+        let mut next: Vec<String> = self.entries.values().cloned().chain([user.dn.clone()]).collect();
+        let mut uid = values(user, "uid").next();
+        for _ in 0..MAX_DEPTH {
             let mut found = Vec::new();
-            for some in next.chunks(AT_ONCE) {
-                found.extend(search(session, base, &holders(some, uid.take())).await?);
+            for batch in next.chunks(GROUPS_PER_SEARCH) {
+                found.extend(search(session, base, &member_filter(batch, uid.take())).await?);
             }
             next = self.add(found.iter().map(String::as_str));
             if next.is_empty() {
@@ -142,15 +141,16 @@ impl FoundGroups {
                 return Err(too_many());
             }
         }
-        Err(format!("groups are nested more than {MAX_STEPS} levels deep"))
+        Err(format!("groups are nested more than {MAX_DEPTH} levels deep"))
     }
 
-    pub(super) fn meaning(&self, settings: &config::DirectorySettings) -> Groups {
-        let is_theirs = |group: &str| {
-            Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn)) || self.words.contains(&folded(group))
+    pub(super) fn apply_mappings(&self, settings: &config::DirectorySettings) -> Groups {
+        let is_member = |group: &str| {
+            Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn))
+                || self.folded_names.contains(&normalize_value(group))
         };
         let mapped =
-            settings.groups.iter().map(|(group, _)| group).filter(|group| is_theirs(group)).cloned().collect();
+            settings.groups.iter().map(|(group, _)| group).filter(|group| is_member(group)).cloned().collect();
         let branches: Vec<Dn> = settings.group_branches.iter().filter_map(|branch| Dn::parse(branch)).collect();
         let below = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
         let mut groups = Groups { mapped, ..Groups::default() };
@@ -175,7 +175,7 @@ fn too_many() -> String {
 }
 
 /// A filter for the groups that have one of these entries as a member, or a person by their `uid` (RFC 2307).
-pub(super) fn holders(entries: &[String], uid: Option<&str>) -> String {
+pub(super) fn member_filter(entries: &[String], uid: Option<&str>) -> String {
     let mut filter = "(|".to_owned();
     for entry in entries {
         let name = ldap_escape(entry.as_str());
@@ -195,9 +195,9 @@ pub(super) fn domain(name: &str) -> &str {
 
 /// The security identifier of the person's primary group, escaped for a filter: the person's own identifier with another last number. The group
 /// does not list the person as a member, and the person's attributes do not name the group.
-pub(super) fn primary_group(person: &SearchEntry) -> Option<String> {
-    let group: u32 = values(person, "primaryGroupID").next()?.parse().ok()?;
-    let (domain, _) = bytes(person, "objectSid")?.split_last_chunk::<4>()?;
+pub(super) fn primary_group(user: &SearchEntry) -> Option<String> {
+    let group: u32 = values(user, "primaryGroupID").next()?.parse().ok()?;
+    let (domain, _) = bytes(user, "objectSid")?.split_last_chunk::<4>()?;
     let mut text = String::new();
     for byte in domain.iter().chain(&group.to_le_bytes()) {
         write!(text, "\\{byte:02x}").expect("memory");

@@ -1,5 +1,5 @@
-//! The hosts that may be nodes, as the directory names them. The last answer of the directory is stored in a file
-//! beside the identity, so that members go on talking to each other while the directory is down.
+//! Polls the directory for the hosts that may be nodes. The last result is stored next to the identity file, so that
+//! members keep communicating while the directory is down.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -32,7 +32,8 @@ pub(super) async fn read(
     let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| values(entry, attribute)));
     let names = names.map(|name| name.trim().trim_end_matches('.').to_ascii_lowercase());
     let names: BTreeSet<String> = names.filter(|name| !name.is_empty()).collect();
-    // Directories hide entries that this node may not read. So an empty answer is an error, and does not shut out the whole cluster.
+    // Directories hide entries that this node may not read. An empty result is therefore an error, so that it does
+    // not block every member.
     if names.is_empty() {
         Err("the search returned no hosts: check that this node has read access to directory.nodes".to_owned())
     } else {
@@ -45,7 +46,7 @@ pub(super) async fn read(
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn begin(file: &Path) -> io::Result<Hosts> {
+pub fn load_saved(file: &Path) -> io::Result<Hosts> {
     match std::fs::read_to_string(file) {
         Ok(text) => Ok(Hosts { names: text.lines().map(str::to_owned).collect(), is_current: false }),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Hosts::default()),
@@ -54,7 +55,7 @@ pub fn begin(file: &Path) -> io::Result<Hosts> {
 }
 
 /// Polls the directory for the allowed hosts until the node stops, and passes each answer to the replica.
-pub async fn keep_asking(
+pub async fn poll(
     directory: Arc<dyn Directory>,
     handle: Handle,
     file: PathBuf,
@@ -62,22 +63,22 @@ pub async fn keep_asking(
     mut stop: watch::Receiver<bool>,
 ) {
     let mut known = handle.view().config.directory_hosts.clone().unwrap_or_default();
-    let mut is_silent = false;
+    let mut is_failing = false;
     loop {
         let answer = directory.hosts().await;
         if let Err(problem) = answer.as_ref()
-            && !is_silent
+            && !is_failing
         {
             tracing::warn!(problem, "cannot fetch the allowed hosts from the directory; new nodes cannot join");
         }
-        is_silent = answer.is_err();
+        is_failing = answer.is_err();
         let hosts = match answer {
             Ok(names) => Hosts { names, is_current: true },
             Err(_) => Hosts { is_current: false, ..known.clone() },
         };
         if hosts.names != known.names {
             tracing::info!(hosts = ?hosts.names, "the directory's list of allowed hosts changed");
-            if let Err(problem) = keep(&file, &hosts.names) {
+            if let Err(problem) = save(&file, &hosts.names) {
                 tracing::error!(
                     %problem,
                     file = %file.display(),
@@ -96,7 +97,7 @@ pub async fn keep_asking(
     }
 }
 
-fn keep(file: &Path, names: &BTreeSet<String>) -> io::Result<()> {
+fn save(file: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     let text: String = names.iter().map(|name| format!("{name}\n")).collect();
     let fresh = file.with_extension("hosts-new");
     match std::fs::remove_file(&fresh) {

@@ -1,5 +1,5 @@
-//! The directory of an organisation, asked over LDAP: it verifies passwords, and gives the attributes of people. Beside it, Kerberos proves which
-//! host is speaking. This module decides nothing; the core judges each answer.
+//! The LDAP client, which verifies passwords and reads user attributes in an organization's directory, and Kerberos
+//! authentication. This module only fetches data; the core evaluates each response.
 
 mod account_status;
 mod group_cache;
@@ -7,10 +7,10 @@ mod groups;
 mod hbac;
 mod hosts;
 pub mod kerberos;
-mod people;
 mod probe;
 mod server;
 mod survey;
+mod users;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -19,25 +19,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use symbolon_core::ask::{Attested, Inquiry};
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use tokio::sync::Semaphore;
 
 use crate::config;
 use crate::crypto::secret_text;
 use crate::pki::tls::TlsError;
 use crate::runtime::clock::SystemClock;
-use crate::runtime::ports::{self, Clock, Pending};
+use crate::runtime::ports::{self, BoxFuture, Clock};
 
-pub use hosts::{begin, keep_asking};
+pub use hosts::{load_saved, poll};
 use server::Servers;
 
-/// The number of people who may wait for each connection to the directory.
-const WAITING_PER_PLACE: usize = 8;
+/// The number of queries that may wait for each connection to the directory.
+const QUEUED_PER_CONNECTION: usize = 8;
 
 /// Why the directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
-    /// The CAs.
+    /// The CA certificates cannot be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The CA certificates of the replicated settings.
@@ -58,8 +58,8 @@ pub enum DirectoryError {
 pub struct Ldap {
     servers: Arc<Servers>,
     settings: Arc<config::DirectorySettings>,
-    places: Arc<Semaphore>,
-    inside: Arc<AtomicUsize>,
+    permits: Arc<Semaphore>,
+    in_flight: Arc<AtomicUsize>,
 }
 
 impl Ldap {
@@ -79,43 +79,43 @@ impl Ldap {
             }
             (given, _) => given.clone(),
         };
-        let (places, inside) = (Arc::new(Semaphore::new(settings.connections)), Arc::default());
+        let (permits, in_flight) = (Arc::new(Semaphore::new(settings.connections)), Arc::default());
         let servers = Arc::new(Servers::new(settings, password)?);
-        Ok(Some(Arc::new(Ldap { servers, settings: Arc::new(settings.clone()), places, inside })))
+        Ok(Some(Arc::new(Ldap { servers, settings: Arc::new(settings.clone()), permits, in_flight })))
     }
 }
 
 impl ports::Directory for Ldap {
-    fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>> {
-        let before = self.inside.fetch_add(1, Ordering::Relaxed);
-        let inside = InquiryGuard(self.inside.clone());
-        if before >= self.settings.connections.saturating_mul(1 + WAITING_PER_PLACE) {
+    fn attest(&self, query: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
+        let before = self.in_flight.fetch_add(1, Ordering::Relaxed);
+        let in_flight = QueryGuard(self.in_flight.clone());
+        if before >= self.settings.connections.saturating_mul(1 + QUEUED_PER_CONNECTION) {
             return Box::pin(std::future::ready(None));
         }
-        let (servers, settings, places) = (self.servers.clone(), self.settings.clone(), self.places.clone());
+        let (servers, settings, permits) = (self.servers.clone(), self.settings.clone(), self.permits.clone());
         Box::pin(async move {
-            let _inside = inside;
-            let asked = async {
-                let _place = places.acquire_owned().await.expect("the semaphore is never closed");
+            let _in_flight = in_flight;
+            let lookup = async {
+                let _permit = permits.acquire_owned().await.expect("the semaphore is never closed");
                 let now = SystemClock::default().now().wall;
-                servers.ask(|session| people::attest(session, &settings, &inquiry, now)).await
+                servers.with_failover(|session| users::look_up(session, &settings, &query, now)).await
             };
-            let attested = within(settings.timeout, asked).await.unwrap_or_else(|problem| {
+            let response = with_timeout(settings.timeout, lookup).await.unwrap_or_else(|problem| {
                 tracing::warn!(problem, "LDAP user lookup failed");
-                Attested::Silent
+                DirectoryResponse::Silent
             });
-            Some(attested)
+            Some(response)
         })
     }
 
-    fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>> {
+    fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>> {
         let (servers, settings) = (self.servers.clone(), self.settings.clone());
-        Box::pin(
-            async move { within(settings.timeout, servers.ask(|session| hosts::read(session, &settings))).await },
-        )
+        Box::pin(async move {
+            with_timeout(settings.timeout, servers.with_failover(|session| hosts::read(session, &settings))).await
+        })
     }
 
-    fn probe(&self, user: Option<String>) -> Option<Pending<ports::ProbeReport>> {
+    fn probe(&self, user: Option<String>) -> Option<BoxFuture<ports::ProbeReport>> {
         Some(Box::pin(probe::run(self.servers.clone(), self.settings.clone(), user)))
     }
 
@@ -124,22 +124,26 @@ impl ports::Directory for Ldap {
             .filter(|interval| !interval.is_zero() && !self.settings.people.is_empty())
     }
 
-    fn survey(&self) -> Option<Box<dyn ports::Survey>> {
+    fn survey(&self) -> Option<Box<dyn ports::DirectoryScan>> {
         Some(Box::new(survey::LdapSurvey::new(self.servers.clone(), self.settings.clone())))
     }
 }
 
 /// The time limit includes the wait for a connection, so that all callers get an error after the same time when the directory is down.
-async fn within<T>(timeout: Duration, asked: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    let in_time = tokio::time::timeout(timeout, asked).await;
+async fn with_timeout<T>(timeout: Duration, lookup: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let in_time = tokio::time::timeout(timeout, lookup).await;
     in_time.unwrap_or_else(|_| Err("no response within directory.timeout_ms".to_owned()))
 }
 
 /// Counts a directory query from its arrival until it was answered or given up.
-struct InquiryGuard(Arc<AtomicUsize>);
+struct QueryGuard(Arc<AtomicUsize>);
 
-impl Drop for InquiryGuard {
+impl Drop for QueryGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{load_saved as begin, poll as keep_asking};

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::ask::{Attested, Inquiry};
-use symbolon_core::login::Vouched;
+use symbolon_core::login::ExternalIdentity;
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use tokio::task::JoinSet;
 
 use super::hbac::Hbac;
-use super::people;
 use super::server::{LdapSession, Servers};
+use super::users;
 use crate::config::DirectorySettings;
 use crate::pki::dn::Dn;
 use crate::runtime::clock::SystemClock;
@@ -42,10 +42,10 @@ pub(super) async fn run(
 }
 
 async fn check(mut session: LdapSession, given: &DirectorySettings, user: Option<String>) -> Result<String, String> {
-    let settings = &people::completed(given, session.kind);
+    let settings = &users::with_defaults(given, session.kind);
     // Directories hide what the bind account may not read, and report no error.
     let sample = session.sample(&settings.people, &settings.filter, &[settings.id.as_str()]).await?;
-    let subjects = sample.iter().map(|entry| people::subject(entry, &settings.id));
+    let subjects = sample.iter().map(|entry| users::subject(entry, &settings.id));
     subjects
         .reduce(Result::or)
         .ok_or("no users were found: check people, filter and the bind account's access")??;
@@ -59,16 +59,16 @@ async fn check(mut session: LdapSession, given: &DirectorySettings, user: Option
         return Err(format!("cannot read the HBAC rules, so they allow no user: {problem}"));
     }
     let Some(username) = user else { return Ok("the bind and the search for users succeeded".to_owned()) };
-    let (inquiry, now) = (Inquiry::Named { username: username.clone() }, SystemClock::default().now().wall);
-    match people::attest(session, settings, &inquiry, now).await? {
-        Attested::Person { claims, .. } if claims.contains_key(Vouched::STAYS_OUT) => {
+    let (inquiry, now) = (DirectoryQuery::Named { username: username.clone() }, SystemClock::default().now().wall);
+    match users::look_up(session, settings, &inquiry, now).await? {
+        DirectoryResponse::Person { claims, .. } if claims.contains_key(ExternalIdentity::DENIAL_CLAIM) => {
             Err(format!("the account of the user {username} is locked or has expired"))
         }
-        Attested::Person { claims, .. } => {
+        DirectoryResponse::Person { claims, .. } => {
             let listed = |claim: &str| claims.get(claim).and_then(|list| list.as_array()).into_iter().flatten();
             let mappings = settings.provider().map(|directory| directory.groups).unwrap_or_default();
             let mapped = mappings.iter().filter(|(theirs, _)| listed("groups").any(|name| name == theirs));
-            let own = listed(Vouched::OWN_GROUPS).filter_map(|name| name.as_str());
+            let own = listed(ExternalIdentity::OWN_GROUPS).filter_map(|name| name.as_str());
             let groups: BTreeSet<&str> = mapped.map(|(_, ours)| ours.as_str()).chain(own).collect();
             Ok(match Vec::from_iter(groups).join(", ").as_str() {
                 "" => format!("found the user {username}, who is in no mapped group"),

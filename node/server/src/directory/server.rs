@@ -23,7 +23,7 @@ use crate::runtime::task;
 /// The result code of a search that found more than it was allowed to return (RFC 4511, appendix A).
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 /// The result codes for a DN that this server does not have: referral, noSuchObject and invalidDNSyntax.
-const NOT_HERE: [u32; 3] = [10, 32, 34];
+const NO_SUCH_ENTRY: [u32; 3] = [10, 32, 34];
 /// The result codes of temporary failures: timeLimitExceeded, busy and unavailable.
 const OVERLOADED: [u32; 3] = [3, 51, 52];
 /// The time limit of one search in a recheck. Sign-ins end earlier, after `directory.timeout_ms`.
@@ -43,7 +43,7 @@ pub(super) enum ServerKind {
     ActiveDirectory,
     /// 389 Directory Server and FreeIPA: `memberOf` names all groups, including nested ones.
     Ds389,
-    Usual,
+    Generic,
 }
 
 /// Why a search has no result.
@@ -63,7 +63,7 @@ pub(super) struct Servers {
     /// Whether `ldap://` connections stay unencrypted.
     is_plain: bool,
     /// The entry as which this node binds, and its password; both are empty for an anonymous bind.
-    own: (String, Zeroizing<String>),
+    bind_credentials: (String, Zeroizing<String>),
     timeout: Duration,
 }
 
@@ -72,13 +72,13 @@ pub(super) struct LdapSession {
     ldap: Ldap,
     /// The kind of the server at the other end.
     pub(super) kind: ServerKind,
-    _driving: Driving,
+    _task: ConnectionTask,
 }
 
 /// The task that reads from an LDAP connection. It ends with the query, even if nobody waits for the answer any more.
-struct Driving(JoinHandle<()>);
+struct ConnectionTask(JoinHandle<()>);
 
-impl Drop for Driving {
+impl Drop for ConnectionTask {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -97,20 +97,20 @@ impl Servers {
             None => tls::for_directory(settings.ca.as_deref())?,
         };
         let own = (settings.bind_dn.clone(), password);
-        Ok(Servers { urls, kind: OnceCell::new(), tls, is_plain: settings.is_plain, own, timeout })
+        Ok(Servers { urls, kind: OnceCell::new(), tls, is_plain: settings.is_plain, bind_credentials: own, timeout })
     }
 
     /// Asks the servers in turn, until one answers.
     ///
     /// # Errors
     /// A sentence for the log: what was wrong with each server.
-    pub(super) async fn ask<T, A: Future<Output = Result<T, String>>>(
+    pub(super) async fn with_failover<T, A: Future<Output = Result<T, String>>>(
         &self,
-        question: impl Fn(LdapSession) -> A,
+        operation: impl Fn(LdapSession) -> A,
     ) -> Result<T, String> {
         let mut problems = Vec::new();
         for url in &self.urls {
-            let asked = async { question(self.open(url).await?).await };
+            let asked = async { operation(self.open(url).await?).await };
             match tokio::time::timeout(self.timeout, asked).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(problem)) => problems.push(format!("{url}: {problem}")),
@@ -130,16 +130,16 @@ impl Servers {
         // An address that begins with ldaps:// uses TLS from the start, regardless of the STARTTLS setting.
         let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(!self.is_plain);
         let (connection, ldap) = dial(settings, url).await.map_err(|e| explain_connection(&e, url))?;
-        let _driving = Driving(task::spawn(async move {
+        let _task = ConnectionTask(task::spawn(async move {
             if let Err(problem) = connection.drive().await {
                 tracing::debug!(%problem, "LDAP connection failed");
             }
         }));
-        let mut session = LdapSession { ldap, kind: ServerKind::Usual, _driving };
-        let (name, password) = &self.own;
+        let mut session = LdapSession { ldap, kind: ServerKind::Generic, _task };
+        let (name, password) = &self.bind_credentials;
         if !name.is_empty() {
             match session.bind(name, password).await? {
-                BindVerdict::Right => {}
+                BindVerdict::Accepted => {}
                 other => return Err(format!("cannot bind as directory.bind_dn: {other}")),
             }
         }
@@ -186,8 +186,8 @@ impl LdapSession {
             return Err("cannot bind with an empty DN or password".to_owned());
         }
         let policy = RawControl { ctype: PASSWORD_POLICY.to_owned(), crit: false, val: None };
-        let said = self.ldap.with_controls(policy).simple_bind(name, password).await.map_err(|e| e.to_string())?;
-        verdict(&said)
+        let result = self.ldap.with_controls(policy).simple_bind(name, password).await.map_err(|e| e.to_string())?;
+        verdict(&result)
     }
 
     /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind
@@ -196,25 +196,25 @@ impl LdapSession {
         let wanted = ["supportedCapabilities", "vendorName"];
         let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", wanted).await;
         let found = found.map_err(|e| e.to_string())?.0.into_iter().next().map(SearchEntry::construct);
-        let says = |attribute: &str, text: &str| {
+        let has_value = |attribute: &str, text: &str| {
             found.iter().flat_map(|entry| values(entry, attribute)).any(|value| value.contains(text))
         };
-        let is_active_directory = says(wanted[0], ACTIVE_DIRECTORY);
-        let other = if says(wanted[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Usual };
+        let is_active_directory = has_value(wanted[0], ACTIVE_DIRECTORY);
+        let other = if has_value(wanted[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Generic };
         Ok(if is_active_directory { ServerKind::ActiveDirectory } else { other })
     }
 
-    /// All entries below `base` that match a filter. `None` if there are more than `most`.
+    /// All entries below `base` that match a filter, or `None` if there are more than `limit`.
     pub(super) async fn search(
         &mut self,
         base: &str,
         filter: &str,
         attributes: &[&str],
-        most: usize,
+        limit: usize,
     ) -> Result<Option<Vec<SearchEntry>>, String> {
-        let (found, result) = self.query((base, Scope::Subtree), filter, attributes, most + 1).await?;
+        let (found, result) = self.query((base, Scope::Subtree), filter, attributes, limit + 1).await?;
         match result.rc {
-            0 if found.len() <= most => Ok(Some(found)),
+            0 if found.len() <= limit => Ok(Some(found)),
             0 | SIZE_LIMIT_EXCEEDED => Ok(None),
             _ => Err(search_failed(base, &result)),
         }
@@ -227,14 +227,14 @@ impl LdapSession {
         base: &str,
         filter: &str,
         attributes: &[&str],
-        most: usize,
+        limit: usize,
     ) -> Result<Vec<SearchEntry>, SearchError> {
-        let searched = self.query((base, Scope::Subtree), filter, attributes, most + 1).await;
+        let searched = self.query((base, Scope::Subtree), filter, attributes, limit + 1).await;
         let (found, result) = searched.map_err(SearchError::Outage)?;
         match result.rc {
-            0 if found.len() <= most => Ok(found),
+            0 if found.len() <= limit => Ok(found),
             0 | SIZE_LIMIT_EXCEEDED => Err(SearchError::Unreadable(format!(
-                "the search under {base:?} has more than {most} results, or exceeds the server's size limit"
+                "the search under {base:?} has more than {limit} results, or exceeds the server's size limit"
             ))),
             code if OVERLOADED.contains(&code) => Err(SearchError::Outage(search_failed(base, &result))),
             _ => Err(SearchError::Unreadable(search_failed(base, &result))),
@@ -276,7 +276,7 @@ impl LdapSession {
     /// The entry with this DN. `None` if it does not exist, or is hidden from the bind account.
     pub(super) async fn read(&mut self, name: &str, attributes: &[&str]) -> Result<Option<SearchEntry>, String> {
         let (mut found, result) = self.query((name, Scope::Base), "(objectClass=*)", attributes, 2).await?;
-        if result.rc == 0 || NOT_HERE.contains(&result.rc) {
+        if result.rc == 0 || NO_SUCH_ENTRY.contains(&result.rc) {
             Ok(found.pop())
         } else {
             Err(search_failed(name, &result))

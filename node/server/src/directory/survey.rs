@@ -9,11 +9,11 @@ use symbolon_core::login::{DirectoryAccount, DirectoryBatch};
 use super::group_cache::GroupCache;
 use super::hbac::Hbac;
 use super::server::{LdapSession, Servers};
-use super::{account_status, people};
+use super::{account_status, users};
 use crate::config::DirectorySettings;
 use crate::pki::dn::Dn;
 use crate::runtime::clock::SystemClock;
-use crate::runtime::ports::{Clock, Pending, PendingBatch, Survey};
+use crate::runtime::ports::{BoxFuture, Clock, DirectoryScan, PendingBatch};
 
 pub(super) struct LdapSurvey {
     servers: Arc<Servers>,
@@ -66,17 +66,18 @@ impl LdapSurvey {
     }
 
     async fn read(&mut self, session: &mut LdapSession, subjects: &[String]) -> Result<DirectoryBatch, String> {
-        let settings = &people::completed(&self.settings, session.kind);
-        let terms: Vec<String> = subjects.iter().map(|subject| people::id_terms(settings, subject)).collect();
-        let found = session.search_any(&settings.people, &settings.filter, &terms, &people::wanted(settings)).await?;
+        let settings = &users::with_defaults(&self.settings, session.kind);
+        let terms: Vec<String> = subjects.iter().map(|subject| users::id_terms(settings, subject)).collect();
+        let found =
+            session.search_any(&settings.people, &settings.filter, &terms, &users::user_attributes(settings)).await?;
         let now = SystemClock::default().now().wall;
         let (locked, active): (Vec<&SearchEntry>, Vec<&SearchEntry>) = found
             .iter()
             .filter(|entry| account_status::is_person(entry))
-            .partition(|entry| account_status::is_over(entry, now));
+            .partition(|entry| account_status::is_inactive(entry, now));
         let mut batch = DirectoryBatch::default();
         for person in locked {
-            batch.accounts.insert(people::subject(person, &settings.id)?, DirectoryAccount::Locked);
+            batch.accounts.insert(users::subject(person, &settings.id)?, DirectoryAccount::Locked);
         }
         let mut groups = Vec::new();
         if self.group_problem.is_none() {
@@ -97,13 +98,13 @@ impl LdapSurvey {
         for (index, person) in active.into_iter().enumerate() {
             let groups = groups.get(index).and_then(Option::as_ref);
             self.used_groups.extend(groups.into_iter().flat_map(|groups| groups.mapped.iter().cloned()));
-            let claims = groups.map(|groups| people::claims(person, settings, groups));
-            batch.accounts.insert(people::subject(person, &settings.id)?, DirectoryAccount::Active(claims));
+            let claims = groups.map(|groups| users::claims(person, settings, groups));
+            batch.accounts.insert(users::subject(person, &settings.id)?, DirectoryAccount::Active(claims));
         }
         if batch.accounts.is_empty() {
             // Directories hide what the bind account may not read, and report no error.
             let sample = session.sample(&settings.people, &settings.filter, &[settings.id.as_str()]).await?;
-            batch.is_directory_empty = !sample.iter().any(|entry| people::subject(entry, &settings.id).is_ok());
+            batch.is_directory_empty = !sample.iter().any(|entry| users::subject(entry, &settings.id).is_ok());
         }
         Ok(batch)
     }
@@ -128,7 +129,7 @@ impl LdapSurvey {
     }
 }
 
-impl Survey for LdapSurvey {
+impl DirectoryScan for LdapSurvey {
     fn look_up<'a>(&'a mut self, subjects: &'a [String]) -> PendingBatch<'a> {
         Box::pin(async move {
             loop {
@@ -144,7 +145,7 @@ impl Survey for LdapSurvey {
         })
     }
 
-    fn finish(mut self: Box<Self>) -> Pending<Result<Vec<String>, String>> {
+    fn finish(mut self: Box<Self>) -> BoxFuture<Result<Vec<String>, String>> {
         Box::pin(async move {
             match (self.group_problem.take(), self.hbac.take().and_then(|hbac| hbac.problem)) {
                 (Some(problem), _) => Err(format!("cannot read the groups in directory.groups: {problem}")),

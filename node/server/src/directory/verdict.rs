@@ -1,4 +1,5 @@
-//! The answer of an LDAP server to a login name and password. Only people with the right password are told why they cannot sign in.
+//! Interprets the result of an LDAP bind. Only a user who entered the correct password learns why they cannot sign
+//! in.
 
 use ldap3::LdapResult;
 use ldap3::asn1::{PL, parse_tag};
@@ -12,17 +13,17 @@ const PASSWORD_EXPIRED: &str = "2.16.840.1.113730.3.4.4";
 /// what servers answer for accounts that are locked or whose password is too old. All other codes are server errors.
 const REFUSALS: &[u32] = &[19, 48, 49, 50, 53];
 
-/// What a server says.
+/// The outcome of a bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BindVerdict {
     #[error("the password is correct")]
-    Right,
+    Accepted,
     /// The password is right, and has to be changed before it is used.
     #[error("the password must be changed")]
     MustChange,
     /// The password is right, and the account is disabled or has expired.
     #[error("the account is disabled or has expired")]
-    Ended,
+    Inactive,
     /// The password is wrong, or the server does not say whether it is right.
     #[error("invalid credentials")]
     Refused,
@@ -32,18 +33,18 @@ pub(super) enum BindVerdict {
 ///
 /// # Errors
 /// The server failed, and did not judge the password.
-pub(super) fn verdict(said: &LdapResult) -> Result<BindVerdict, String> {
-    let has_expired = said.ctrls.iter().any(|control| match control.1.ctype.as_str() {
+pub(super) fn verdict(result: &LdapResult) -> Result<BindVerdict, String> {
+    let has_expired = result.ctrls.iter().any(|control| match control.1.ctype.as_str() {
         PASSWORD_POLICY => {
             control.1.val.as_deref().and_then(policy_error).is_some_and(|error| [0, 2].contains(&error))
         }
         PASSWORD_EXPIRED => true,
         _ => false,
     });
-    match said.rc {
+    match result.rc {
         0 | 49 if has_expired => Ok(BindVerdict::MustChange),
-        0 => Ok(BindVerdict::Right),
-        49 => Ok(by_text(&said.text)),
+        0 => Ok(BindVerdict::Accepted),
+        49 => Ok(from_diagnostic(&result.text)),
         // strongerAuthRequired and confidentialityRequired
         8 | 13 => {
             Err("the server accepts passwords only over TLS: remove directory.plain, or use ldaps://".to_owned())
@@ -55,11 +56,11 @@ pub(super) fn verdict(said: &LdapResult) -> Result<BindVerdict, String> {
 
 /// Active Directory gives the reason as a Windows error in the text: `…, data 773, v1db1`. It returns the four codes
 /// matched here only if the password is right.
-fn by_text(text: &str) -> BindVerdict {
+fn from_diagnostic(text: &str) -> BindVerdict {
     let data = text.split_once("data ").map(|(_, rest)| rest.split([',', ' ']).next().unwrap_or_default());
     match data {
         Some("532" | "773") => BindVerdict::MustChange,
-        Some("533" | "701") => BindVerdict::Ended,
+        Some("533" | "701") => BindVerdict::Inactive,
         _ => BindVerdict::Refused,
     }
 }

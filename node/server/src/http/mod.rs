@@ -29,67 +29,67 @@ use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Request, Version};
-use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::crypto::{Crypto, SigningKey};
+use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-use self::account::ways_in;
-use self::admin::{bearer, input, operator, trail};
-use self::login::{forgot, guesses, link, people, second_step, session, upstream};
+use self::account::sign_in_methods;
+use self::admin::{audit_log, bearer, input, operator};
+use self::login::{forgot, guesses, link, second_factor, session, sign_in_pages, upstream};
 use self::middleware::routing::Routes;
-use self::middleware::{cors, error, front, limit, origin};
+use self::middleware::{cors, error, limit, origin, well_known};
 use self::oauth::{device, keycloak, password_login, public, register, signing_queue};
-use self::ops::{authority, setup};
+use self::ops::{ca_certificate, setup};
 use self::pages::{branding, mails};
 use self::peer::{gossip, join, kerberos, pod, query, secret, uploads};
 use crate::cluster::link::Links;
-use crate::cluster::members::Members;
-use crate::config::IssuerPlace;
+use crate::cluster::members::PeerQueryClient;
+use crate::config::IssuerLocation;
 use crate::mail::Mailer;
-use crate::net::callers::Callers;
+use crate::net::callers::TrustedProxies;
 use crate::net::server;
 use crate::net::urls::origin_of;
 use crate::pki::certificate::CertificateFiles;
 use crate::pki::tls::ServerTls;
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::{BlockingPool, Clock, Kerberos, Pending, Pods, Ports, Storage};
+use crate::runtime::ports::{BlockingPool, BoxFuture, Clock, Kerberos, PodVerifier, Ports, Storage};
 use crate::runtime::task;
 use crate::settings::LiveSettings;
 use crate::setup::branding::Branding;
-use crate::telemetry::{Meters, Route};
+use crate::telemetry::{Metrics, Route};
 
 pub use admin::import_batches::{report_shared_emails, split_import};
 pub use console::users_csv;
 pub use error::ApiError;
-pub use operator::JUST_BEGUN;
+pub use operator::STILL_STARTING;
 pub use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What every handler sees.
+/// The state shared by all handlers.
 struct App {
     handle: Handle,
     crypto: Crypto,
     /// The gossip key, which also signs the answer to a node that joins.
     signer: Arc<dyn SigningKey>,
     clock: Arc<dyn Clock>,
-    meters: Arc<Meters>,
+    meters: Arc<Metrics>,
     storage: Arc<dyn Storage>,
     blocking_pool: Arc<dyn BlockingPool>,
     kerberos: Option<Arc<dyn Kerberos>>,
     negotiator: login::kerberos::Negotiator,
-    pods: Option<Arc<dyn Pods>>,
+    pods: Option<Arc<dyn PodVerifier>>,
     kem_info: limit::Limiter<IpAddr>,
     registrations: limit::Limiter<IpAddr>,
     joining: limit::Limiter<IpAddr>,
-    guesses: Arc<guesses::Guesses>,
+    guesses: Arc<guesses::GuessLimits>,
     secret_checks: oauth::imported_secrets::SecretChecks,
     rechecks: login::recheck::Rechecks,
     mailer: Mailer,
-    reminders: forgot::Reminders,
+    reset_mail_limits: forgot::ResetMailLimits,
     invitation_attempts: login::invitation::InvitationAttempts,
     /// Limits the links that help desk members have mailed to one user.
     mailed_links: limit::Limiter<String>,
@@ -102,16 +102,16 @@ struct App {
     name_alarms: ops::names::NameAlarms,
     audit_backlogs: peer::audit_repair::Backlogs,
     handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
-    callers: Arc<Callers>,
-    devices: device::Devices,
+    callers: Arc<TrustedProxies>,
+    devices: device::DeviceLimits,
     checks: apps::forward_auth::Checks,
-    proofs: operator::Proofs,
+    proofs: operator::OperatorReplayCache,
     /// Limits the rejected API tokens of one address.
     token_failures: limit::Limiter<IpAddr>,
-    refusals: trail::RefusalLimits,
+    refusals: audit_log::RefusalLimits,
     uploads: uploads::Uploads,
     signing_queue: signing_queue::SigningQueue,
-    counts: ops::Counts,
+    counts: ops::CountCache,
     /// The replica links, whose settings decide whether peers have to prove a secret.
     links: Option<Arc<Links>>,
     /// The branding of this node's own configuration. [`App::branding`] has the name, logo and colour that apply.
@@ -121,41 +121,41 @@ struct App {
     /// The TLS configuration, with the certificate that callers see; `None` without TLS.
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Asks the other members questions.
-    members: Arc<Members>,
+    members: Arc<PeerQueryClient>,
     /// The file or variable from which this node read its issuer.
-    issuer_place: IssuerPlace,
-    /// Signs certificates for other members, if the key of an authority lies beside the certificate of this node.
+    issuer_place: IssuerLocation,
+    /// Signs certificates for other members, if the CA key is stored next to this node's certificate.
     ca_files: Option<CertificateFiles>,
     /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
     over_tls: bool,
     /// The origin of the issuer, which is that of all our pages.
     origin: String,
     /// The live view of the cluster in the console.
-    watch: console::Watch,
+    monitor: console::ClusterMonitor,
     /// The index for the search for people in the console.
-    searches: console::Searches,
+    user_index: console::UserSearchIndex,
     /// The index of who uses an app.
-    uses: console::Uses,
+    uses: console::AppUsageIndex,
     /// Limits the log lines about forms that other sites sent.
     foreign_forms: limit::Limiter<()>,
 }
 
 /// The parts of the HTTP interface that the node sets up, beside its ports.
-pub struct Front {
+pub struct HttpOptions {
     /// Counters and histograms.
-    pub meters: Arc<Meters>,
+    pub meters: Arc<Metrics>,
     /// The branding of the pages.
     pub branding: Branding,
     /// The cluster-wide settings.
     pub settings: Arc<LiveSettings>,
     /// The balancers and proxies that report the addresses of callers.
-    pub callers: Arc<Callers>,
+    pub callers: Arc<TrustedProxies>,
     /// The TLS configuration; `None` without TLS.
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
-    /// The files of its certificate.
+    /// The files of this node's certificate and of the cluster CA.
     pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
-    pub issuer_place: IssuerPlace,
+    pub issuer_place: IssuerLocation,
     /// Turns true when the node stops. Event streams end then.
     pub stop: watch::Receiver<bool>,
 }
@@ -176,10 +176,10 @@ impl Responder {
         ports: Ports,
         signer: Arc<dyn SigningKey>,
         links: Option<Arc<Links>>,
-        members: Arc<Members>,
-        front: Front,
+        members: Arc<PeerQueryClient>,
+        front: HttpOptions,
     ) -> Responder {
-        let Front { meters, branding, settings, callers, tls, office, issuer_place, stop } = front;
+        let HttpOptions { meters, branding, settings, callers, tls, office, issuer_place, stop } = front;
         let config = handle.view().config.clone();
         let key = limit::LimitKey(*ports.crypto.bytes());
         let app = Arc::new(App {
@@ -188,7 +188,7 @@ impl Responder {
             clock: ports.clock,
             rechecks: login::recheck::Rechecks::new(),
             mailer: Mailer::new(ports.mail, meters.clone()),
-            reminders: forgot::Reminders::new(key),
+            reset_mail_limits: forgot::ResetMailLimits::new(key),
             invitation_attempts: login::invitation::InvitationAttempts::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
@@ -206,17 +206,17 @@ impl Responder {
             kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
             registrations: limit::Limiter::new(register::BURST, key),
             joining: limit::Limiter::new(join::BURST, key),
-            guesses: Arc::new(guesses::Guesses::new(key)),
+            guesses: Arc::new(guesses::GuessLimits::new(key)),
             secret_checks: oauth::imported_secrets::SecretChecks::new(key),
             callers,
-            devices: device::Devices::new(key),
+            devices: device::DeviceLimits::new(key),
             checks: apps::forward_auth::Checks::new(key),
-            proofs: operator::Proofs::default(),
+            proofs: operator::OperatorReplayCache::default(),
             token_failures: limit::Limiter::new(bearer::FAILURES, key),
-            refusals: trail::RefusalLimits::new(key),
+            refusals: audit_log::RefusalLimits::new(key),
             uploads: uploads::Uploads::default(),
-            signing_queue: signing_queue::SigningQueue::of_this_machine(),
-            counts: ops::Counts::default(),
+            signing_queue: signing_queue::SigningQueue::for_available_cores(),
+            counts: ops::CountCache::default(),
             links,
             branding,
             settings,
@@ -226,47 +226,45 @@ impl Responder {
             ca_files: office,
             over_tls: config.address.starts_with("https://"),
             origin: origin_of(&config.issuer),
-            watch: console::Watch::new(stop),
-            searches: console::Searches::default(),
-            uses: console::Uses::default(),
-            foreign_forms: limit::Limiter::new(origin::LINES, key),
+            monitor: console::ClusterMonitor::new(stop),
+            user_index: console::UserSearchIndex::default(),
+            uses: console::AppUsageIndex::default(),
+            foreign_forms: limit::Limiter::new(origin::LOG_BURST, key),
             handle,
         });
-        Responder { router: complete(routes(Some(&app)), &app), app, serves_checks: true }
+        Responder { router: build_router(routes(Some(&app)), &app), app, serves_checks: true }
     }
 
     /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
     pub fn for_health_checks(&self) -> Responder {
-        Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app), serves_checks: false }
+        Responder { app: self.app.clone(), router: build_router(ops::routes(), &self.app), serves_checks: false }
     }
 }
 
 impl server::Respond for Responder {
-    fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
+    fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> BoxFuture<Response<Body>> {
         let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
         Box::pin(task::for_client(client, async move {
-            front::lead(&self.app, &mut request);
+            well_known::normalize_path(&self.app, &mut request);
             let is_open_realm = keycloak::rewrite(&self.app, &mut request);
-            let realm_cors = is_open_realm.then(|| cors::Credentialed::of(&request));
+            let realm_cors = is_open_realm.then(|| cors::CredentialedCors::of(&request));
             let route = Route::of(request.uri().path());
             let is_open = is_open_realm || cors::is_open(request.uri().path());
             let began = self.app.clock.micros();
             let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
-            let reader = (!is_check && error::is_for_people(request.headers()))
-                .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
+            let reader = (!is_check && error::accepts_html(request.headers()))
+                .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
             let mut response = match names_one_host(&request) {
-                true if is_check => {
-                    unless_it_panics(apps::forward_auth::check(&self.app, request.into_parts().0)).await
-                }
-                true => unless_it_panics(server::route(self.router.clone(), request)).await,
+                true if is_check => catch_panic(apps::forward_auth::check(&self.app, request.into_parts().0)).await,
+                true => catch_panic(server::route(self.router.clone(), request)).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
             };
-            if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
-                origin::note(&self.app, &told);
+            if let Some(content) = response.extensions_mut().remove::<error::ErrorContent>() {
+                origin::log_rejection(&self.app, &content);
                 if let Some(reader) = reader {
-                    response = people::instead_of(&response, &told, &reader);
+                    response = sign_in_pages::error_as_page(&response, &content, &reader);
                 }
             }
             // Unlike a layer of the router, this also covers the errors that no handler produces.
@@ -296,18 +294,18 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(keycloak::routes())
         .merge(register::routes())
         .merge(session::routes())
-        .merge(people::routes())
+        .merge(sign_in_pages::routes())
         .merge(forgot::routes())
         .merge(upstream::routes())
         .merge(login::kerberos::routes())
         .merge(branding::routes())
         .merge(pages::app_logos::routes())
-        .merge(authority::routes())
-        .merge(second_step::routes())
+        .merge(ca_certificate::routes())
+        .merge(second_factor::routes())
         .merge(account::routes())
         .merge(link::routes())
         .merge(login::invitation::routes())
-        .merge(ways_in::routes())
+        .merge(sign_in_methods::routes())
         .merge(password_login::routes())
         .merge(device::routes())
         .merge(apps::routes())
@@ -319,20 +317,20 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         }))
         .merge(gossip::routes())
         .merge(
-            gossip::frames()
+            gossip::frame_routes()
                 .merge(join::routes())
                 .merge(query::routes())
                 .merge(kerberos::routes())
                 .merge(pod::routes())
                 .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::admit))),
         )
-        .merge(front::routes().merge(console::routes()))
+        .merge(well_known::routes().merge(console::routes()))
         .merge(ops::routes())
         .merge(openapi::routes())
 }
 
 /// Builds the router, with fallbacks for unknown paths and methods.
-fn complete(routes: Routes, app: &Arc<App>) -> Router {
+fn build_router(routes: Routes, app: &Arc<App>) -> Router {
     routes
         .into_router()
         .fallback(|| async { ApiError::new(404, "not_found", "no resource exists at this path") })
@@ -357,7 +355,7 @@ fn names_one_host(request: &Request<Incoming>) -> bool {
 }
 
 /// A panic while one request is answered is an error for its caller, and for nobody else.
-async fn unless_it_panics(answer: impl Future<Output = Response<Body>>) -> Response<Body> {
+async fn catch_panic(answer: impl Future<Output = Response<Body>>) -> Response<Body> {
     let mut answer = std::pin::pin!(answer);
     std::future::poll_fn(move |context| {
         match std::panic::catch_unwind(AssertUnwindSafe(|| answer.as_mut().poll(context))) {
@@ -396,7 +394,7 @@ impl App {
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         if concern.is_none() {
             let view = self.handle.view();
-            if let Some(answer) = ask::at_once(&question, &view, self.clock.now(), &self.crypto) {
+            if let Some(answer) = request::try_from_view(&question, &view, self.clock.now(), &self.crypto) {
                 return Ok((answer, Receipt { peers: view.pinned.len(), concern_met: true, ..Receipt::default() }));
             }
         }
@@ -404,16 +402,16 @@ impl App {
     }
 
     /// Asks a question that changes nothing in most cases. A refusal leaves a line in the audit trail.
-    async fn ask_noting<Q, T, E>(&self, actor: Actor, question: Q) -> Result<Result<T, E>, Unavailable>
+    async fn ask_audited<Q, T, E>(&self, actor: Actor, question: Q) -> Result<Result<T, E>, Unavailable>
     where
         Q: Question<Answer = Result<T, E>>,
         E: std::fmt::Display,
     {
-        self.ask_noting_as(actor, question, |_, subject| subject.to_owned()).await
+        self.ask_audited_as(actor, question, |_, subject| subject.to_owned()).await
     }
 
-    /// Like [`App::ask_noting`]. `redact` converts the question's subject into the form that the audit trail records.
-    async fn ask_noting_as<Q, T, E>(
+    /// Like [`App::ask_audited`]. `redact` converts the question's subject into the form that the audit trail records.
+    async fn ask_audited_as<Q, T, E>(
         &self,
         actor: Actor,
         question: Q,
@@ -423,7 +421,7 @@ impl App {
         Q: Question<Answer = Result<T, E>>,
         E: std::fmt::Display,
     {
-        let answer = ask::at_once(&question, &self.handle.view(), self.clock.now(), &self.crypto);
+        let answer = request::try_from_view(&question, &self.handle.view(), self.clock.now(), &self.crypto);
         let (answer, subject) = match answer {
             Some(Ok(answer)) => return Ok(Ok(answer)),
             Some(refusal) => (refusal, question.subject()),
@@ -447,7 +445,7 @@ impl App {
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         let (answer, receipt) = self.ask_any(actor, Box::new(question), concern, false).await?;
-        Ok((ask::typed::<Q>(answer), receipt))
+        Ok((request::downcast_answer::<Q>(answer), receipt))
     }
 
     /// The part of [`App::ask_replica`] that is compiled once for all questions.
@@ -458,14 +456,18 @@ impl App {
         concern: Option<WriteConcern>,
         is_routine: bool,
     ) -> Result<(AnyAnswer, Receipt), Unavailable> {
-        let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
+        let timeout = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.
         let client = task::client_address().filter(|_| actor.address().is_none());
         let question = revocation_probe::wrap(question, concern.map(|_| probe.clone()), client, is_routine);
-        let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
+        let answer = tokio::time::timeout(timeout, self.handle.ask_any(actor, question, concern)).await;
         let (answer, receipt) =
             answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;
         Ok((answer, Receipt { is_revocation: probe.is_revocation(), ..receipt }))
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{HttpOptions as Front, STILL_STARTING as JUST_BEGUN};

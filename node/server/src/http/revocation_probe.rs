@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use symbolon_core::ask::{self, AnyAnswer, AnyQuestion, Context, Details, Outcome};
+use symbolon_core::request::{self, AnyAnswer, AnyQuestion, AuditDetails, Context, Outcome};
 use symbolon_core::state::{View, WriteKind};
 
 /// Reports on the latest decision of the question that it wraps.
@@ -26,11 +26,11 @@ pub(super) fn wrap(
     if probe.is_none() && client.is_none() && !is_routine {
         question
     } else {
-        Box::new(Probed { question, probe, client, is_routine })
+        Box::new(ProbedQuestion { question, probe, client, is_routine })
     }
 }
 
-struct Probed {
+struct ProbedQuestion {
     question: Box<dyn AnyQuestion>,
     probe: Option<RevocationProbe>,
     client: Option<IpAddr>,
@@ -39,7 +39,7 @@ struct Probed {
 
 // A method with a default must be forwarded too.
 #[deny(clippy::missing_trait_methods)]
-impl AnyQuestion for Probed {
+impl AnyQuestion for ProbedQuestion {
     fn name(&self) -> &'static str {
         self.question.name()
     }
@@ -48,7 +48,7 @@ impl AnyQuestion for Probed {
         self.question.subject()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         self.question.details(before)
     }
 
@@ -67,7 +67,7 @@ impl AnyQuestion for Probed {
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {
         let outcome = self.question.decide_any(on);
         if let (Outcome::Done { changes, .. }, Some(probe)) = (&outcome, &self.probe) {
-            probe.0.store(ask::is_revocation(changes, on.state), Ordering::Relaxed);
+            probe.0.store(request::is_revocation(changes, on.state), Ordering::Relaxed);
         }
         outcome
     }

@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::catalog::{CATALOG, NESTED, NOUN, RecognizedMessage, is_name};
-use super::languages::are_kin;
+use super::languages::same_language;
 use super::pattern::Pattern;
 
 /// The name of the TOML section with messages in operators' language files.
@@ -48,9 +48,9 @@ impl Messages {
     /// The messages of a built-in language, also for its regional variants. Empty for all other languages.
     pub fn built_in(language: &str) -> Messages {
         let entries = CATALOG.entries.iter();
-        let sentences: Vec<&str> = if are_kin("de", language) {
+        let sentences: Vec<&str> = if same_language("de", language) {
             entries.map(|entry| entry.text.de.as_str()).collect()
-        } else if are_kin("fr", language) {
+        } else if same_language("fr", language) {
             entries.map(|entry| entry.text.fr.as_str()).collect()
         } else {
             Vec::new()
@@ -59,16 +59,16 @@ impl Messages {
     }
 
     /// The built-in messages of a language, overridden by the operator's own translations.
-    pub(super) fn with(language: &str, own: BTreeMap<usize, Pattern>) -> Messages {
+    pub(super) fn with_overrides(language: &str, overrides: BTreeMap<usize, Pattern>) -> Messages {
         let mut messages = Messages::built_in(language);
-        messages.translations.extend(own);
+        messages.translations.extend(overrides);
         messages
     }
 
     /// Renders a message in this language, or in the current English wording if it has no translation. Any other
     /// text is returned unchanged.
     pub fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
-        self.say_nested(english, 0, false)
+        self.localize_nested(english, 0, false)
     }
 
     /// Renders a stored message by its [record](super::message_record). Without a usable record, this is
@@ -96,7 +96,7 @@ impl Messages {
         Some(self.render(&found, depth))
     }
 
-    fn say_nested<'a>(&self, english: &'a str, depth: usize, is_noun: bool) -> Cow<'a, str> {
+    fn localize_nested<'a>(&self, english: &'a str, depth: usize, is_noun: bool) -> Cow<'a, str> {
         if depth > MAX_DEPTH {
             return Cow::Borrowed(english);
         }
@@ -110,14 +110,14 @@ impl Messages {
 
     fn render(&self, found: &RecognizedMessage<'_>, depth: usize) -> String {
         let prefix = match found.prefix.strip_suffix(": ").filter(|name| !is_name(name)) {
-            Some(name) => format!("{}: ", self.say_nested(name, depth + 1, false)),
+            Some(name) => format!("{}: ", self.localize_nested(name, depth + 1, false)),
             None => found.prefix.to_owned(),
         };
         let pattern = self.translations.get(&found.entry).unwrap_or(&CATALOG.entries[found.entry].english);
         let sentence = pattern.fill(|name| {
             let value = found.arguments.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| *value);
             if NESTED.contains(&name) {
-                self.say_nested(value, depth + 1, name == NOUN)
+                self.localize_nested(value, depth + 1, name == NOUN)
             } else {
                 Cow::Borrowed(value)
             }
@@ -127,7 +127,7 @@ impl Messages {
 }
 
 /// The file that operators translate: the texts of the pages, and the ID and English sentence of each message.
-pub fn to_translate() -> String {
+pub fn translation_template() -> String {
     let sentences: BTreeMap<&str, &str> =
         CATALOG.entries.iter().map(|entry| (entry.id.as_str(), entry.text.en.as_str())).collect();
     let messages = toml::to_string(&BTreeMap::from([(SECTION, sentences)])).expect("texts are TOML");
@@ -146,12 +146,12 @@ pub fn messages() -> impl Iterator<Item = &'static str> {
 /// The translation's placeholders differ from those of the English sentence.
 pub(super) fn parse_translation(entry: usize, text: &str) -> Result<Pattern, String> {
     let pattern = Pattern::parse(text);
-    let wanted: BTreeSet<&String> = CATALOG.entries[entry].english.names.iter().collect();
+    let expected: BTreeSet<&String> = CATALOG.entries[entry].english.names.iter().collect();
     let given: BTreeSet<&String> = pattern.names.iter().collect();
-    if let Some(name) = wanted.difference(&given).next() {
+    if let Some(name) = expected.difference(&given).next() {
         return Err(format!("{{{name}}} is missing"));
     }
-    if let Some(name) = given.difference(&wanted).next() {
+    if let Some(name) = given.difference(&expected).next() {
         return Err(format!("unknown placeholder {{{name}}}: use only the placeholders of the English text"));
     }
     Ok(pattern)

@@ -1,10 +1,9 @@
-//! The texts of the web pages. English, German and French are in `node/server/texts/`, and operators add files with other
-//! languages. All of it is read and checked when the node starts, so that a page only fills in names.
+//! Localization of the web pages. English, German and French are in `node/server/texts/`, and operators can add files
+//! for other languages. All texts are validated at startup, so rendering only fills in placeholders.
 //!
-//! A new sentence takes a line in `en.toml` and in each of its translations, its key in the list below, and a place
-//! that uses it, such as `{{ site.text.sign_in.wrong() }}` in a template. A translation that lacks the sentence falls
-//! back to English, and fails a test. The compiler notices a key that is not in the list, one that no page uses, and a
-//! missing argument.
+//! To add a text, put it in `en.toml` and each translation, add its key to the list below, and use it, for example as
+//! `{{ site.text.sign_in.wrong() }}` in a template. A missing translation falls back to English and fails a test. The
+//! compiler detects unlisted keys, unused keys and missing arguments.
 
 mod catalog;
 mod languages;
@@ -17,11 +16,11 @@ use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 pub use self::catalog::{RecognizedMessage, message_record, recognize};
-pub use self::languages::{Languages, MAX_WISHES};
-pub use self::messages::{Messages, messages, to_translate};
+pub use self::languages::{Languages, MAX_PREFERRED_LANGUAGES};
+pub use self::messages::{Messages, messages, translation_template};
 pub use self::read::{MAX_TEXTS_BYTES, TextsError};
-pub(crate) use self::sentence::Words;
-use self::sentence::{Sentence, Value};
+pub(crate) use self::sentence::SafeHtml;
+use self::sentence::{PlaceholderValue, Sentence};
 
 /// The file with the English texts, from which translations are made.
 pub const ENGLISH: &str = include_str!("../../texts/en.toml");
@@ -30,8 +29,8 @@ pub const ENGLISH: &str = include_str!("../../texts/en.toml");
 pub const BUILT_IN: &[(&str, &str)] =
     &[("en", ENGLISH), ("de", include_str!("../../texts/de.toml")), ("fr", include_str!("../../texts/fr.toml"))];
 
-/// The same, ready for pages.
-static READY: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
+/// The parsed texts of the [`BUILT_IN`] languages, in the same order.
+static BUILT_IN_TEXTS: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
     let made = |language| Texts::made(language, Messages::built_in(language), built_in(language));
     BUILT_IN.iter().map(|(language, _)| Arc::new(made(language))).collect()
 });
@@ -39,11 +38,12 @@ static READY: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
 /// Looks up the built-in sentence for a key in this language or a related one, such as German for `de-CH`. Falls back
 /// to English.
 fn built_in(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
-    let words = BUILT_IN.iter().find(|(known, _)| languages::are_kin(known, language));
-    let own = words.map(|(_, words)| read::table(words).expect("our words are TOML")).unwrap_or_default();
-    let english = read::table(ENGLISH).expect("en.toml is TOML");
+    let source = BUILT_IN.iter().find(|(known, _)| languages::same_language(known, language));
+    let translations =
+        source.map(|(_, source)| read::parse_entries(source).expect("our words are TOML")).unwrap_or_default();
+    let english = read::parse_entries(ENGLISH).expect("en.toml is TOML");
     move |key, values| {
-        let translated = own.get(key).and_then(|line| Sentence::parse(&line.text, values).ok());
+        let translated = translations.get(key).and_then(|line| Sentence::parse(&line.text, values).ok());
         translated.unwrap_or_else(|| {
             let line = english.get(key).unwrap_or_else(|| panic!("en.toml has no {key}"));
             Sentence::parse(&line.text, values).expect("en.toml is right")
@@ -98,7 +98,7 @@ macro_rules! texts {
 
                 #[allow(clippy::new_ret_no_self, clippy::wrong_self_convention, reason = "methods are called like the keys")]
                 impl $Section {
-                    $(pub(crate) fn $key(&self $(, $($value: impl Value),+)?) -> Words<'_> {
+                    $(pub(crate) fn $key(&self $(, $($value: impl PlaceholderValue),+)?) -> SafeHtml<'_> {
                         self.0[Position::$key as usize].fill(&[$($(&$value),+)?])
                     })+
                 }
@@ -631,3 +631,7 @@ texts! {
         march, april, may, june, july, august, september, october, november, december
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{MAX_PREFERRED_LANGUAGES as MAX_WISHES, translation_template as to_translate};

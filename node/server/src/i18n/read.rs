@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
 
-use symbolon_core::characters::{Suspect, explain_name};
+use symbolon_core::characters::{SuspiciousChar, explain_name};
 use toml::de::DeValue;
 
 use super::catalog::CATALOG;
@@ -13,19 +13,19 @@ use super::messages::{self, Messages};
 use super::pattern::Pattern;
 use super::sentence::Sentence;
 use super::{KEYS, Texts, built_in};
-use crate::config::{Problem, ProblemLocation, saved};
+use crate::config::{ConfigProblem, ProblemLocation, text_files};
 
 /// The maximum size of a language file, in bytes.
 pub const MAX_TEXTS_BYTES: u64 = 1 << 20;
-/// The least similarity between an unknown key and a suggested one, from 0 to 1.
-const MIN_LIKENESS: f64 = 0.75;
+/// The minimum similarity between an unknown key and a suggested one, from 0 to 1.
+const MIN_SIMILARITY: f64 = 0.75;
 
 /// All problems that were found in language files.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", .0.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))]
-pub struct TextsError(pub Vec<Problem>);
+#[error("{}", .0.iter().map(ConfigProblem::to_string).collect::<Vec<_>>().join("\n"))]
+pub struct TextsError(pub Vec<ConfigProblem>);
 
-/// The words of one key.
+/// The text of one key in a language file.
 pub(super) struct TextEntry {
     pub(super) text: String,
     /// Where the key begins in the file, in bytes.
@@ -44,12 +44,12 @@ struct Findings {
     warnings: Vec<Finding>,
 }
 
-/// The keys of a file, each with its section.
+/// Parses a language file into entries keyed by `section.key`.
 ///
 /// # Errors
-/// The place and the cause, if the file is no TOML or has something else than sections of sentences.
-pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, String)> {
-    let root = saved::parse_toml(text)?;
+/// The byte offset and a message, if the file is not valid TOML or contains anything other than sections of strings.
+pub(super) fn parse_entries(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, String)> {
+    let root = text_files::parse_toml(text)?;
     let mut lines = BTreeMap::new();
     for (section, table) in &root {
         let DeValue::Table(table) = table.get_ref() else {
@@ -72,44 +72,47 @@ pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, S
 ///
 /// # Errors
 /// Everything that is wrong in the file.
-pub(super) fn read(path: &Path) -> Result<(Texts, Vec<Problem>), TextsError> {
-    let problem =
-        |line, key, message| Problem { place: ProblemLocation::File { path: path.to_owned(), line }, key, message };
-    let whole = |message| TextsError(vec![problem(None, None, message)]);
-    let language = path
-        .file_stem()
-        .and_then(|name| name.to_str())
-        .filter(|name| is_language(name))
-        .ok_or_else(|| whole("the file name must be a language tag, such as de.toml or pt-BR.toml".to_owned()))?;
+pub(super) fn read(path: &Path) -> Result<(Texts, Vec<ConfigProblem>), TextsError> {
+    let problem = |line, key, message| ConfigProblem {
+        place: ProblemLocation::File { path: path.to_owned(), line },
+        key,
+        message,
+    };
+    let file_error = |message| TextsError(vec![problem(None, None, message)]);
+    let language =
+        path.file_stem().and_then(|name| name.to_str()).filter(|name| is_language_tag(name)).ok_or_else(|| {
+            file_error("the file name must be a language tag, such as de.toml or pt-BR.toml".to_owned())
+        })?;
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path).and_then(|file| file.take(MAX_TEXTS_BYTES + 1).read_to_end(&mut bytes));
-    file.map_err(|e| whole(format!("cannot read the file: {e}")))?;
+    file.map_err(|e| file_error(format!("cannot read the file: {e}")))?;
     if bytes.len() as u64 > MAX_TEXTS_BYTES {
-        return Err(whole(format!("the file is larger than {} KiB", MAX_TEXTS_BYTES >> 10)));
+        return Err(file_error(format!("the file is larger than {} KiB", MAX_TEXTS_BYTES >> 10)));
     }
     let text =
-        saved::decode(&bytes).map_err(|(line, message)| TextsError(vec![problem(Some(line), None, message)]))?;
-    let line_of = |at: usize| Some(saved::line_at(text.as_bytes(), at));
-    let own = table(&text).map_err(|(at, message)| TextsError(vec![problem(line_of(at), None, message)]))?;
+        text_files::decode(&bytes).map_err(|(line, message)| TextsError(vec![problem(Some(line), None, message)]))?;
+    let line_of = |at: usize| Some(text_files::line_at(text.as_bytes(), at));
+    let entries =
+        parse_entries(&text).map_err(|(at, message)| TextsError(vec![problem(line_of(at), None, message)]))?;
 
     let mut findings = Findings::default();
-    let messages = Messages::with(language, own_messages(&own, &mut findings));
-    for (key, line) in &own {
+    let messages = Messages::with_overrides(language, message_overrides(&entries, &mut findings));
+    for (key, line) in &entries {
         if message_key(key).is_none() && !KEYS.iter().any(|(known, _)| known == key) {
-            findings.warnings.push((line.at, key.clone(), explain_name(key, unknown(key))));
+            findings.warnings.push((line.at, key.clone(), explain_name(key, unknown_key_message(key))));
         }
     }
     let errors = RefCell::new(findings.errors);
-    let others = built_in(language);
+    let fallback = built_in(language);
     let texts = Texts::made(language, messages, |key, values| {
-        let translated = own.get(key).and_then(|line| {
+        let translated = entries.get(key).and_then(|line| {
             let parsed =
                 Sentence::parse(&line.text, values).map_err(|message| explain_placeholders(&line.text, message));
             parsed.map_err(|message| errors.borrow_mut().push((line.at, key.to_owned(), message))).ok()
         });
-        translated.unwrap_or_else(|| others(key, values))
+        translated.unwrap_or_else(|| fallback(key, values))
     });
-    let located = |mut found: Vec<Finding>| -> Vec<Problem> {
+    let located = |mut found: Vec<Finding>| -> Vec<ConfigProblem> {
         found.sort();
         found.into_iter().map(|(at, key, message)| problem(line_of(at), Some(key), message)).collect()
     };
@@ -124,7 +127,7 @@ fn message_key(key: &str) -> Option<&str> {
 
 /// The file's translations of messages, by their index in the catalog. If several keys name one message, the first in
 /// the file is used.
-fn own_messages(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) -> BTreeMap<usize, Pattern> {
+fn message_overrides(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) -> BTreeMap<usize, Pattern> {
     let mut lines: Vec<(&str, &TextEntry)> =
         lines.iter().filter_map(|(key, line)| Some((message_key(key)?, line))).collect();
     lines.sort_by_key(|(_, line)| line.at);
@@ -134,7 +137,8 @@ fn own_messages(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) ->
         let Some(entry) = CATALOG.index_of_key(key) else {
             let message = "unknown message, ignored; `symbolon config texts` lists the message IDs".to_owned();
             // A key may also be an English sentence, in which quotes are normal.
-            let message = if Suspect::hidden(key, key).is_some() { explain_name(key, message) } else { message };
+            let message =
+                if SuspiciousChar::hidden(key, key).is_some() { explain_name(key, message) } else { message };
             findings.warnings.push(finding(&message));
             continue;
         };
@@ -154,14 +158,14 @@ fn own_messages(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) ->
 /// Adds the likely cause to the message about a translation: a hidden character in one of its placeholders.
 fn explain_placeholders(text: &str, message: String) -> String {
     let mut names = text.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
-    match names.find_map(|name| Suspect::hidden(name, name)) {
+    match names.find_map(|name| SuspiciousChar::hidden(name, name)) {
         Some(suspect) => format!("{message} (a placeholder contains {suspect})"),
         None => message,
     }
 }
 
 /// Whether this could be the tag of a language (RFC 5646).
-fn is_language(tag: &str) -> bool {
+fn is_language_tag(tag: &str) -> bool {
     let is_part = |part: &str| (1..=8).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let first = tag.split('-').next().unwrap_or_default();
     (2..=3).contains(&first.len())
@@ -169,9 +173,9 @@ fn is_language(tag: &str) -> bool {
         && tag.split('-').all(is_part)
 }
 
-fn unknown(key: &str) -> String {
-    let likeness = KEYS.iter().map(|(known, _)| (strsim::jaro_winkler(key, known), *known));
-    match likeness.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(likeness, _)| *likeness >= MIN_LIKENESS) {
+fn unknown_key_message(key: &str) -> String {
+    let similarity = KEYS.iter().map(|(known, _)| (strsim::jaro_winkler(key, known), *known));
+    match similarity.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(similarity, _)| *similarity >= MIN_SIMILARITY) {
         Some((_, known)) => format!("unknown key, ignored; did you mean {known}?"),
         None => "unknown key, ignored; `symbolon config texts` lists the valid keys".to_owned(),
     }

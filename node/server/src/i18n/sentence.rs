@@ -1,4 +1,4 @@
-//! One sentence of a page: HTML, with placeholders for values.
+//! Parses localized texts with placeholders and limited markup, and renders them as escaped HTML.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -22,18 +22,18 @@ enum SentencePart {
 
 /// A fragment of HTML. Templates insert it without further escaping.
 #[derive(Clone, Debug)]
-pub(crate) struct Words<'a>(Cow<'a, str>);
+pub(crate) struct SafeHtml<'a>(Cow<'a, str>);
 
-impl Words<'_> {
+impl SafeHtml<'_> {
     /// Escapes untrusted text for HTML.
-    pub(crate) fn of(text: &str) -> Words<'static> {
+    pub(crate) fn escape(text: &str) -> SafeHtml<'static> {
         let mut html = String::with_capacity(text.len());
         escape(&mut html, text);
-        Words(html.into())
+        SafeHtml(html.into())
     }
 
     /// Escapes text for HTML, and renders the parts between backticks, which recipes use, as code.
-    pub(crate) fn with_code(text: &str) -> Words<'static> {
+    pub(crate) fn with_code(text: &str) -> SafeHtml<'static> {
         let mut html = String::with_capacity(text.len());
         for (at, part) in text.split('`').enumerate() {
             let (begin, end) = if at % 2 == 1 { ("<code>", "</code>") } else { ("", "") };
@@ -41,43 +41,43 @@ impl Words<'_> {
             escape(&mut html, part);
             html += end;
         }
-        Words(html.into())
+        SafeHtml(html.into())
     }
 
     /// An HTML link to `address` with this label.
-    pub(crate) fn link(address: &str, label: &str) -> Words<'static> {
+    pub(crate) fn link(address: &str, label: &str) -> SafeHtml<'static> {
         let mut html = "<a href=\"".to_owned();
         escape(&mut html, address);
         html += "\">";
         escape(&mut html, label);
         html += "</a>";
-        Words(html.into())
+        SafeHtml(html.into())
     }
 
     /// A timestamp, which a script displays in the reader's time zone.
-    pub(crate) fn time(at: Wall, label: &Words<'_>) -> Words<'static> {
-        Words(format!("<time data-ms=\"{}\">{}</time>", at.0, label.0).into())
+    pub(crate) fn time(at: Wall, label: &SafeHtml<'_>) -> SafeHtml<'static> {
+        SafeHtml(format!("<time data-ms=\"{}\">{}</time>", at.0, label.0).into())
     }
 
     /// A date, which a script displays in the reader's time zone, since dates differ between zones around midnight.
-    pub(crate) fn date(at: Wall, label: &Words<'_>) -> Words<'static> {
-        Words(format!("<time data-ms=\"{}\" data-day>{}</time>", at.0, label.0).into())
+    pub(crate) fn date(at: Wall, label: &SafeHtml<'_>) -> SafeHtml<'static> {
+        SafeHtml(format!("<time data-ms=\"{}\" data-day>{}</time>", at.0, label.0).into())
     }
 
     /// A time of day with seconds, which a script displays in the reader's time zone.
-    pub(crate) fn clock(at: Wall, label: &Words<'_>) -> Words<'static> {
-        Words(format!("<time data-ms=\"{}\" data-clock>{}</time>", at.0, label.0).into())
+    pub(crate) fn clock(at: Wall, label: &SafeHtml<'_>) -> SafeHtml<'static> {
+        SafeHtml(format!("<time data-ms=\"{}\" data-clock>{}</time>", at.0, label.0).into())
     }
 
     /// Joins HTML fragments with a trusted separator, which is not escaped.
-    pub(crate) fn joined<'a>(parts: impl IntoIterator<Item = Words<'a>>, between: &str) -> Words<'static> {
+    pub(crate) fn join<'a>(parts: impl IntoIterator<Item = SafeHtml<'a>>, separator: &str) -> SafeHtml<'static> {
         let parts: Vec<String> = parts.into_iter().map(|part| part.0.into_owned()).collect();
-        Words(parts.join(between).into())
+        SafeHtml(parts.join(separator).into())
     }
 
     /// Converts the fragment into an owned one that can outlive its sentence.
-    pub(crate) fn into_owned(self) -> Words<'static> {
-        Words(self.0.into_owned().into())
+    pub(crate) fn into_owned(self) -> SafeHtml<'static> {
+        SafeHtml(self.0.into_owned().into())
     }
 
     /// Converts the HTML to plain text. Every tag in it is one of ours, since all other text was escaped.
@@ -85,13 +85,13 @@ impl Words<'_> {
         let (mut text, mut rest) = (String::new(), &*self.0);
         while let Some(at) = rest.find(['<', '&']) {
             text += &rest[..at];
-            let (end, meant) = match rest.as_bytes()[at] {
+            let (end, entity) = match rest.as_bytes()[at] {
                 b'<' => ('>', None),
                 _ => (';', Some(())),
             };
             let length = rest[at..].find(end).map_or(rest.len() - at, |length| length + 1);
             let code = rest[at..at + length].trim_start_matches("&#").trim_end_matches(';');
-            text.extend(meant.and_then(|()| char::from_u32(code.parse().ok()?)));
+            text.extend(entity.and_then(|()| char::from_u32(code.parse().ok()?)));
             rest = &rest[at + length..];
         }
         text + rest
@@ -102,64 +102,64 @@ impl Words<'_> {
     }
 }
 
-impl fmt::Display for Words<'_> {
+impl fmt::Display for SafeHtml<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl Words<'_> {
-    /// The same words, with links that open another tab: for a page that cannot be loaded again.
-    pub(crate) fn in_new_tab(&self) -> Words<'static> {
-        Words(self.0.replace("<a href=", "<a target=\"_blank\" href=").into())
+impl SafeHtml<'_> {
+    /// Makes the fragment's links open in a new tab, for pages that cannot be reloaded.
+    pub(crate) fn in_new_tab(&self) -> SafeHtml<'static> {
+        SafeHtml(self.0.replace("<a href=", "<a target=\"_blank\" href=").into())
     }
 }
 
-impl HtmlSafe for Words<'_> {}
+impl HtmlSafe for SafeHtml<'_> {}
 
 /// Bypasses the formatter for speed, since pages consist of many fragments.
-impl FastWritable for Words<'_> {
+impl FastWritable for SafeHtml<'_> {
     fn write_into(&self, page: &mut dyn fmt::Write, _: &dyn Values) -> askama::Result<()> {
         Ok(page.write_str(&self.0)?)
     }
 }
 
 /// A value that can fill a placeholder in a sentence.
-pub(crate) trait Value {
+pub(crate) trait PlaceholderValue {
     fn write(&self, html: &mut String);
 }
 
-impl Value for str {
+impl PlaceholderValue for str {
     fn write(&self, html: &mut String) {
         escape(html, self);
     }
 }
 
-impl Value for String {
+impl PlaceholderValue for String {
     fn write(&self, html: &mut String) {
         escape(html, self);
     }
 }
 
-impl Value for usize {
+impl PlaceholderValue for usize {
     fn write(&self, html: &mut String) {
         html.push_str(&self.to_string());
     }
 }
 
-impl Value for Words<'_> {
+impl PlaceholderValue for SafeHtml<'_> {
     fn write(&self, html: &mut String) {
         html.push_str(&self.0);
     }
 }
 
-impl<T: Value + ?Sized> Value for &T {
+impl<T: PlaceholderValue + ?Sized> PlaceholderValue for &T {
     fn write(&self, html: &mut String) {
         (**self).write(html);
     }
 }
 
-impl<T: Value + ?Sized> Value for Arc<T> {
+impl<T: PlaceholderValue + ?Sized> PlaceholderValue for Arc<T> {
     fn write(&self, html: &mut String) {
         (**self).write(html);
     }
@@ -198,7 +198,8 @@ impl Sentence {
                     LINK
                 }
             };
-            let value = values.iter().position(|value| *value == name).ok_or_else(|| unknown(name, values))?;
+            let value =
+                values.iter().position(|value| *value == name).ok_or_else(|| unknown_placeholder(name, values))?;
             missing.retain(|value| *value != name);
             parts.extend([SentencePart::Html(std::mem::take(&mut html)), SentencePart::Value(value)]);
             if name == LINK {
@@ -209,15 +210,15 @@ impl Sentence {
         parts.push(SentencePart::Html(html));
         match (open, missing.first()) {
             (Some(end), _) => Err(format!("{end} is missing")),
-            (None, Some(name)) => Err(format!("{} is missing", shown(name))),
+            (None, Some(name)) => Err(format!("{} is missing", placeholder_syntax(name))),
             (None, None) => Ok(Sentence(parts)),
         }
     }
 
     /// The sentence with these values, in the order of their names.
-    pub(super) fn fill(&self, values: &[&dyn Value]) -> Words<'_> {
+    pub(super) fn fill(&self, values: &[&dyn PlaceholderValue]) -> SafeHtml<'_> {
         if let [SentencePart::Html(html)] = &self.0[..] {
-            return Words(html.as_str().into());
+            return SafeHtml(html.as_str().into());
         }
         let mut filled = String::new();
         for part in &self.0 {
@@ -226,7 +227,7 @@ impl Sentence {
                 SentencePart::Value(at) => values[*at].write(&mut filled),
             }
         }
-        Words(filled.into())
+        SafeHtml(filled.into())
     }
 }
 
@@ -247,14 +248,14 @@ fn tag(mark: &str, open: &mut Option<&'static str>) -> Option<&'static str> {
 }
 
 /// A placeholder as it is written in a language file.
-fn shown(name: &str) -> String {
+fn placeholder_syntax(name: &str) -> String {
     if name == LINK { "<a>…</a>".to_owned() } else { format!("{{{name}}}") }
 }
 
-fn unknown(name: &str, values: &[&str]) -> String {
-    let known: Vec<String> = values.iter().map(|name| shown(name)).collect();
+fn unknown_placeholder(name: &str, values: &[&str]) -> String {
+    let known: Vec<String> = values.iter().map(|name| placeholder_syntax(name)).collect();
     match known.is_empty() {
-        true => format!("unknown placeholder {}: this text has no placeholders", shown(name)),
-        false => format!("unknown placeholder {}: this text uses {}", shown(name), known.join(" and ")),
+        true => format!("unknown placeholder {}: this text has no placeholders", placeholder_syntax(name)),
+        false => format!("unknown placeholder {}: this text uses {}", placeholder_syntax(name), known.join(" and ")),
     }
 }

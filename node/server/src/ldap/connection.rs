@@ -15,7 +15,7 @@ use tokio_rustls::TlsAcceptor;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::request::{self, Operation, Request};
-use super::response::{Extra, Output};
+use super::response::{Output, ResultExtra};
 use super::{Service, TlsMode, tag};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::net::connection_limits::ConnectionSlot;
@@ -64,22 +64,22 @@ impl Connection {
     ) {
         let found = tokio::select! {
             biased;
-            found = timeout(HANDSHAKE_TIMEOUT, service.backend.callers.find(&mut stream, peer)) => found,
-            () = slot.is_needed() => return,
+            found = timeout(HANDSHAKE_TIMEOUT, service.backend.callers.read_client_address(&mut stream, peer)) => found,
+            () = slot.evicted() => return,
         };
         let Ok(Ok(caller)) = found else {
             return tracing::warn!(%peer, "a load balancer did not send a valid PROXY header to the LDAP port");
         };
-        if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
+        if caller.ip() != peer.ip() && !slot.reassign(caller.ip()) {
             return;
         }
-        let stream = Box::new(WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck()));
+        let stream = Box::new(WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag()));
         let (input, output) = Default::default();
         let connection = Connection { service, stream, input, output, binding: None, caller, mode, is_secure: false };
         let outcome = tokio::select! {
             biased;
             outcome = connection.run(&slot, &stop) => outcome,
-            () = slot.is_needed() => Ok(()),
+            () = slot.evicted() => Ok(()),
         };
         if let Err(problem) = outcome {
             tracing::debug!(%caller, %problem, "LDAP connection closed with an error");
@@ -107,7 +107,7 @@ impl Connection {
                 () = stop.stopped() => Err(SHUTTING_DOWN),
                 received = timeout(idle_timeout, self.receive()) => received.unwrap_or(Ok(None)),
             };
-            slot.begin_answer();
+            slot.begin_request();
             let request = match &received {
                 Ok(message) => message.as_ref().map(|message| request::decode(message)).transpose(),
                 Err(reason) => Err(*reason),
@@ -121,7 +121,7 @@ impl Connection {
                 }
             };
             self.flush().await?;
-            slot.end_answer();
+            slot.end_request();
         }
     }
 
@@ -164,30 +164,30 @@ impl Connection {
         }
         let mut next = Next::Request;
         let (result, extra) = match operation {
-            Err(refusal) => (refusal, Extra::None),
+            Err(refusal) => (refusal, ResultExtra::None),
             Ok(Operation::Unbind) => return Ok(Next::Close),
             // The operation has ended already.
             Ok(Operation::Abandon(_)) => return Ok(next),
             Ok(Operation::Bind { name, password }) => {
-                (self.bind(name, password).await.err().unwrap_or(LdapResult::SUCCESS), Extra::None)
+                (self.bind(name, password).await.err().unwrap_or(LdapResult::SUCCESS), ResultExtra::None)
             }
             Ok(Operation::Search { request, time_limit_s }) => match self.search(id, &request, time_limit_s).await? {
                 Some(response) => response,
                 None => return Ok(next),
             },
             Ok(Operation::Compare { dn, attribute, value }) => {
-                (self.compare(dn, attribute, value).await.unwrap_or_else(|refusal| refusal), Extra::None)
+                (self.compare(dn, attribute, value).await.unwrap_or_else(|refusal| refusal), ResultExtra::None)
             }
             Ok(Operation::WhoAmI) => match self.who_am_i() {
-                Ok(identity) => (LdapResult::SUCCESS, Extra::Value(identity)),
-                Err(refusal) => (refusal, Extra::None),
+                Ok(identity) => (LdapResult::SUCCESS, ResultExtra::Value(identity)),
+                Err(refusal) => (refusal, ResultExtra::None),
             },
             Ok(Operation::StartTls) => {
                 let result = self.check_start_tls();
                 if result == LdapResult::SUCCESS {
                     next = Next::Handshake;
                 }
-                (result, Extra::Name(START_TLS))
+                (result, ResultExtra::Name(START_TLS))
             }
         };
         if let Some((response, operation)) = tag::response_to(tag) {

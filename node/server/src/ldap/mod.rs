@@ -18,15 +18,15 @@ use tokio::sync::{Mutex, Semaphore, watch};
 
 use self::connection::Connection;
 use crate::config::{LdapSettings, Settings};
-use crate::net::callers::Callers;
+use crate::net::callers::TrustedProxies;
 use crate::net::connection_limits::ConnectionLimits;
-use crate::net::server::{ACCEPT_PAUSE, DRAIN, Listen, ListenError, listen};
+use crate::net::server::{ACCEPT_PAUSE, DRAIN_TIMEOUT, Listen, ListenError, listen};
 use crate::pki::tls::{self, ServerTls};
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::{BlockingPool, Clock, Pending};
+use crate::runtime::ports::{BlockingPool, BoxFuture, Clock};
 use crate::runtime::shutdown::{StopGuard, stopped};
 use crate::runtime::task;
-use crate::telemetry::Meters;
+use crate::telemetry::Metrics;
 
 /// One in this many connections is never used to wait for a password hash, so that app passwords and searches work
 /// during a flood of failed binds.
@@ -35,16 +35,16 @@ const RESERVED_SHARE: usize = 4;
 /// Decides binds, with the node's rate limits and audit log.
 pub trait Authenticate: Send + Sync {
     /// Checks a bind from this address.
-    fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> Pending<Result<Binding, LdapResult>>;
+    fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> BoxFuture<Result<Binding, LdapResult>>;
 }
 
 /// The parts of the node that the LDAP server uses.
 pub struct Backend {
     pub handle: Handle,
     pub clock: Arc<dyn Clock>,
-    pub meters: Arc<Meters>,
+    pub meters: Arc<Metrics>,
     pub blocking_pool: Arc<dyn BlockingPool>,
-    pub callers: Arc<Callers>,
+    pub callers: Arc<TrustedProxies>,
     /// The TLS configuration of `http.listen`, whose certificates this server presents.
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
     pub authenticator: Arc<dyn Authenticate>,
@@ -59,7 +59,7 @@ pub enum TlsMode {
     StartTls,
 }
 
-type Port = Box<dyn FnOnce(Arc<Service>, watch::Receiver<bool>) -> Pending<()> + Send + Sync>;
+type Port = Box<dyn FnOnce(Arc<Service>, watch::Receiver<bool>) -> BoxFuture<()> + Send + Sync>;
 
 /// An LDAP server whose sockets are open. By default it has none.
 #[derive(Default)]
@@ -96,8 +96,8 @@ impl LdapServer {
         self
     }
 
-    /// Serves until `stop` becomes true, then gives operations in progress up to [`DRAIN`] to finish.
-    pub(crate) fn run(self, backend: Backend, stop: watch::Receiver<bool>) -> Pending<()> {
+    /// Serves until `stop` becomes true, then gives operations in progress up to [`DRAIN_TIMEOUT`] to finish.
+    pub(crate) fn run(self, backend: Backend, stop: watch::Receiver<bool>) -> BoxFuture<()> {
         let LdapServer { settings, ports } = self;
         let tls = backend.tls.clone().filter(|_| !ports.is_empty());
         let tls = tls.map(|node| tls::for_ldap(node, settings.allow_tls12));
@@ -173,7 +173,7 @@ async fn accept(listener: impl Listen, mode: TlsMode, service: Arc<Service>, mut
                     continue;
                 }
             };
-            match limits.take(peer.ip()).await {
+            match limits.acquire(peer.ip()).await {
                 Some(slot) => {
                     let (service, stop) = (service.clone(), connections.signal());
                     task::spawn(Connection::serve(service, (Box::new(stream), peer), mode, slot, stop));
@@ -188,7 +188,7 @@ async fn accept(listener: impl Listen, mode: TlsMode, service: Arc<Service>, mut
         () = accepting => {}
     }
     drop((listener, connections));
-    if tokio::time::timeout(DRAIN, limits.empty()).await.is_err() {
+    if tokio::time::timeout(DRAIN_TIMEOUT, limits.wait_until_empty()).await.is_err() {
         tracing::warn!("some LDAP operations did not finish before the shutdown timeout and were aborted");
     }
 }

@@ -16,7 +16,7 @@ const TOO_LARGE: LdapResult = ResultCode::ProtocolError.with("the request is lar
 const TOO_COMPLEX: LdapResult = ResultCode::AdminLimitExceeded.with("the filter has too many levels or terms");
 const READ_ONLY: LdapResult = ResultCode::UnwillingToPerform.with("this directory is read-only");
 
-type Decoded<T> = Result<T, LdapResult>;
+type DecodeResult<T> = Result<T, LdapResult>;
 
 /// A request.
 pub struct Request<'a> {
@@ -42,7 +42,7 @@ pub enum Operation<'a> {
 ///
 /// # Errors
 /// The bytes do not begin a message, or its header announces more than [`MAX_LDAP_MESSAGE_BYTES`].
-pub fn message_len(bytes: &[u8]) -> Decoded<Option<usize>> {
+pub fn message_len(bytes: &[u8]) -> DecodeResult<Option<usize>> {
     if bytes.first().is_some_and(|first| *first != tag::SEQUENCE) {
         return Err(MALFORMED);
     }
@@ -53,7 +53,7 @@ pub fn message_len(bytes: &[u8]) -> Decoded<Option<usize>> {
 }
 
 /// The lengths of an element's header and contents; `None` if the header is incomplete.
-fn header(bytes: &[u8]) -> Decoded<Option<(usize, usize)>> {
+fn header(bytes: &[u8]) -> DecodeResult<Option<(usize, usize)>> {
     let [_, first, rest @ ..] = bytes else { return Ok(None) };
     match usize::from(*first) {
         short @ ..=0x7f => Ok(Some((2, short))),
@@ -69,7 +69,7 @@ fn header(bytes: &[u8]) -> Decoded<Option<(usize, usize)>> {
 ///
 /// # Errors
 /// The message is malformed, which ends the connection (RFC 4511, section 4.1.1).
-pub fn decode(message: &[u8]) -> Decoded<Request<'_>> {
+pub fn decode(message: &[u8]) -> DecodeResult<Request<'_>> {
     let mut message = Reader(Reader(message).last(tag::SEQUENCE)?);
     // The ID 0 is reserved for the server's notifications.
     let id = Some(message.number(tag::INTEGER)?).filter(|id| *id > 0).ok_or(MALFORMED)?;
@@ -82,7 +82,7 @@ pub fn decode(message: &[u8]) -> Decoded<Request<'_>> {
     }
 }
 
-fn operation<'a>(tag: u8, contents: &'a [u8], page: Option<PageRequest<'a>>) -> Decoded<Operation<'a>> {
+fn operation<'a>(tag: u8, contents: &'a [u8], page: Option<PageRequest<'a>>) -> DecodeResult<Operation<'a>> {
     let mut fields = Reader(contents);
     match tag {
         tag::BIND => {
@@ -113,7 +113,7 @@ fn operation<'a>(tag: u8, contents: &'a [u8], page: Option<PageRequest<'a>>) -> 
     }
 }
 
-fn search<'a>(mut fields: Reader<'a>, page: Option<PageRequest<'a>>) -> Decoded<Operation<'a>> {
+fn search<'a>(mut fields: Reader<'a>, page: Option<PageRequest<'a>>) -> DecodeResult<Operation<'a>> {
     const SCOPES: [Scope; 4] = [Scope::Base, Scope::OneLevel, Scope::Subtree, Scope::Subordinates];
     let base = fields.dn()?;
     let scope = *SCOPES.get(fields.number(tag::ENUMERATED)? as usize).ok_or(MALFORMED)?;
@@ -131,13 +131,13 @@ fn search<'a>(mut fields: Reader<'a>, page: Option<PageRequest<'a>>) -> Decoded<
 }
 
 /// `terms` counts the parts of the whole filter.
-fn filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut usize) -> Decoded<Filter<'a>> {
+fn filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut usize) -> DecodeResult<Filter<'a>> {
     count(terms)?;
     if depth > MAX_LDAP_FILTER_DEPTH {
         return Err(TOO_COMPLEX);
     }
     let mut fields = Reader(contents);
-    let mut operands = || -> Decoded<Vec<Filter<'a>>> {
+    let mut operands = || -> DecodeResult<Vec<Filter<'a>>> {
         let mut all = Vec::new();
         while !fields.0.is_empty() {
             all.push(filter(fields.any()?, depth + 1, terms)?);
@@ -176,19 +176,19 @@ fn filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut usize)
     })
 }
 
-fn count(terms: &mut usize) -> Decoded<()> {
+fn count(terms: &mut usize) -> DecodeResult<()> {
     *terms += 1;
     if *terms > MAX_LDAP_FILTER_TERMS { Err(TOO_COMPLEX) } else { Ok(()) }
 }
 
 /// An attribute and a value.
-fn assertion(contents: &[u8]) -> Decoded<(&[u8], &[u8])> {
+fn assertion(contents: &[u8]) -> DecodeResult<(&[u8], &[u8])> {
     let mut fields = Reader(contents);
     Ok((fields.take(tag::STRING)?, fields.last(tag::STRING)?))
 }
 
 /// Finds the paged results control of a search. Other controls are ignored unless they are critical.
-fn page_control(controls: &[u8], operation: u8) -> Decoded<Option<PageRequest<'_>>> {
+fn page_control(controls: &[u8], operation: u8) -> DecodeResult<Option<PageRequest<'_>>> {
     let (mut controls, mut page) = (Reader(controls), None);
     while !controls.0.is_empty() {
         let mut fields = Reader(controls.take(tag::SEQUENCE)?);
@@ -206,7 +206,7 @@ fn page_control(controls: &[u8], operation: u8) -> Decoded<Option<PageRequest<'_
 }
 
 /// An integer from 0 to 2^31 - 1.
-fn number(digits: &[u8]) -> Decoded<u32> {
+fn number(digits: &[u8]) -> DecodeResult<u32> {
     match digits {
         [..=0x7f, rest @ ..] if rest.len() < 4 => {
             Ok(digits.iter().fold(0, |number, digit| (number << 8) | u32::from(*digit)))
@@ -220,36 +220,36 @@ struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
     /// The tag and the contents of the next element.
-    fn any(&mut self) -> Decoded<(u8, &'a [u8])> {
+    fn any(&mut self) -> DecodeResult<(u8, &'a [u8])> {
         let (header_len, len) = header(self.0)?.ok_or(MALFORMED)?;
         let (tag, (contents, rest)) = (self.0[0], self.0[header_len..].split_at_checked(len).ok_or(MALFORMED)?);
         self.0 = rest;
         Ok((tag, contents))
     }
 
-    fn optional(&mut self, tag: u8) -> Decoded<Option<&'a [u8]>> {
+    fn optional(&mut self, tag: u8) -> DecodeResult<Option<&'a [u8]>> {
         if self.0.first() == Some(&tag) { Ok(Some(self.any()?.1)) } else { Ok(None) }
     }
 
-    fn take(&mut self, tag: u8) -> Decoded<&'a [u8]> {
+    fn take(&mut self, tag: u8) -> DecodeResult<&'a [u8]> {
         self.optional(tag)?.ok_or(MALFORMED)
     }
 
-    fn last(&mut self, tag: u8) -> Decoded<&'a [u8]> {
+    fn last(&mut self, tag: u8) -> DecodeResult<&'a [u8]> {
         let contents = self.take(tag)?;
         self.end().map(|()| contents)
     }
 
-    fn end(&self) -> Decoded<()> {
+    fn end(&self) -> DecodeResult<()> {
         if self.0.is_empty() { Ok(()) } else { Err(MALFORMED) }
     }
 
-    fn number(&mut self, tag: u8) -> Decoded<u32> {
+    fn number(&mut self, tag: u8) -> DecodeResult<u32> {
         number(self.take(tag)?)
     }
 
     /// A boolean, which is false if it is absent.
-    fn flag(&mut self, tag: u8) -> Decoded<bool> {
+    fn flag(&mut self, tag: u8) -> DecodeResult<bool> {
         match self.optional(tag)? {
             None | Some([0]) => Ok(false),
             Some([_]) => Ok(true),
@@ -257,7 +257,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn dn(&mut self) -> Decoded<&'a str> {
+    fn dn(&mut self) -> DecodeResult<&'a str> {
         let text = str::from_utf8(self.take(tag::STRING)?);
         text.map_err(|_| ResultCode::InvalidDnSyntax.with("the DN is not valid UTF-8"))
     }

@@ -8,7 +8,7 @@ use super::tag;
 const DISCONNECTION: &str = "1.3.6.1.4.1.1466.20036";
 
 /// What a response has besides its result.
-pub(super) enum Extra {
+pub(super) enum ResultExtra {
     None,
     /// The OID of an extended response.
     Name(&'static str),
@@ -24,7 +24,7 @@ pub(super) struct Output(pub Vec<u8>);
 
 impl Output {
     /// The final response of an operation.
-    pub(super) fn result(&mut self, id: u32, tag: u8, result: LdapResult, extra: &Extra) {
+    pub(super) fn result(&mut self, id: u32, tag: u8, result: LdapResult, extra: &ResultExtra) {
         self.nested(tag::SEQUENCE, |message| {
             message.number(id);
             message.nested(tag, |fields| {
@@ -32,12 +32,12 @@ impl Output {
                 fields.string("");
                 fields.string(result.message);
                 match extra {
-                    Extra::Name(oid) => fields.element(tag::context(10), oid.as_bytes()),
-                    Extra::Value(value) => fields.element(tag::context(11), value.as_bytes()),
-                    Extra::None | Extra::Cookie(_) => {}
+                    ResultExtra::Name(oid) => fields.element(tag::context(10), oid.as_bytes()),
+                    ResultExtra::Value(value) => fields.element(tag::context(11), value.as_bytes()),
+                    ResultExtra::None | ResultExtra::Cookie(_) => {}
                 }
             });
-            if let Extra::Cookie(cookie) = extra {
+            if let ResultExtra::Cookie(cookie) = extra {
                 message.nested(tag::CONTROLS, |controls| controls.page_control(cookie));
             }
         });
@@ -45,7 +45,7 @@ impl Output {
 
     /// The notice that the server is about to close the connection.
     pub(super) fn disconnection(&mut self, reason: LdapResult) {
-        self.result(0, tag::EXTENDED_RESPONSE, reason, &Extra::Name(DISCONNECTION));
+        self.result(0, tag::EXTENDED_RESPONSE, reason, &ResultExtra::Name(DISCONNECTION));
     }
 
     fn page_control(&mut self, cookie: &[u8]) {

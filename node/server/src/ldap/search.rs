@@ -7,7 +7,7 @@ use symbolon_core::config::MAX_LDAP_MESSAGE_BYTES;
 
 use super::connection::Connection;
 use super::request::{self, Operation};
-use super::response::Extra;
+use super::response::ResultExtra;
 
 /// The results are sent whenever they fill this many bytes.
 const BUFFER_BYTES: usize = 16 << 10;
@@ -21,8 +21,10 @@ impl Connection {
         id: u32,
         request: &SearchRequest<'_>,
         time_limit_s: u32,
-    ) -> io::Result<Option<(LdapResult, Extra)>> {
-        let done = |result, cookie| Ok(Some((result, request.page.map_or(Extra::None, |_| Extra::Cookie(cookie)))));
+    ) -> io::Result<Option<(LdapResult, ResultExtra)>> {
+        let done = |result, cookie| {
+            Ok(Some((result, request.page.map_or(ResultExtra::None, |_| ResultExtra::Cookie(cookie)))))
+        };
         let (service, binding) = (self.service.clone(), self.binding.clone());
         let (view, index) = match service.snapshot(binding.as_deref()).await {
             Ok(snapshot) => snapshot,

@@ -3,23 +3,24 @@
 use std::sync::Arc;
 
 use super::message::Message;
-use super::{Mailer, QueuedMail, attempt, blurred, masked, smtp};
-use crate::runtime::ports::Unsent;
+use super::{Mailer, QueuedMail, attempt, mask_address, redact, smtp};
+use crate::runtime::ports::DeliveryError;
 
 impl Mailer {
     /// Makes one attempt, and logs and counts its outcome. Returns whether the mail server confirmed the message. An
     /// error contains no address or link.
-    pub(crate) async fn deliver(&self, mail: Message) -> Result<bool, Unsent> {
-        let report = QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false };
-        let Err(Unsent { is_final, problem }) = attempt(&*self.server, &self.ways, Arc::new(mail)).await else {
-            report.end("sent", "");
+    pub(crate) async fn deliver(&self, mail: Message) -> Result<bool, DeliveryError> {
+        let report = QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false };
+        let Err(DeliveryError { is_final, problem }) = attempt(&*self.server, &self.send_slots, Arc::new(mail)).await
+        else {
+            report.finish("sent", "");
             return Ok(true);
         };
         if smtp::is_unconfirmed(&problem) {
-            report.end("unconfirmed", &problem);
+            report.finish("unconfirmed", &problem);
             return Ok(false);
         }
-        report.end("failed", &problem);
-        Err(Unsent { is_final, problem: blurred(&problem) })
+        report.finish("failed", &problem);
+        Err(DeliveryError { is_final, problem: redact(&problem) })
     }
 }

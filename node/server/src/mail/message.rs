@@ -14,19 +14,19 @@ const MAX_LABEL_BYTES: usize = 63;
 /// The maximum length of a mail's subject, in characters. Longer subjects are truncated.
 const MAX_SUBJECT_CHARS: usize = 150;
 
-/// A mail to one person. It never appears in a log, since it may contain a link that signs people in.
+/// An email to one recipient. It is never logged, since it may contain a sign-in link.
 #[derive(Clone)]
 pub struct Message {
-    /// The address of the person.
+    /// The recipient's address.
     pub to: String,
     /// The display name of this server. It is the name of the sender, unless `mail.from` has one.
     pub place: String,
-    /// One line.
+    /// The subject, which is reduced to one line when the message is encoded.
     pub subject: String,
     /// The content of the mail as plain text.
     pub text: String,
     pub html: String,
-    /// When it was written.
+    /// The value of the `Date` header.
     pub date: Wall,
     /// A random number that makes the `Message-ID` unique.
     pub id: [u8; 16],
@@ -34,10 +34,10 @@ pub struct Message {
     pub needs_trusted_mail: bool,
 }
 
-/// From whom mails are.
+/// The mailbox in the `From` header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sender {
-    /// The name before the address.
+    /// The display name.
     pub name: Option<String>,
     pub address: String,
 }
@@ -54,7 +54,7 @@ impl Sender {
             None => ("", text),
         };
         let name = Some(name).filter(|name| !name.is_empty()).map(str::to_owned);
-        match is_address(address) && !text.chars().any(char::is_control) {
+        match is_email_address(address) && !text.chars().any(char::is_control) {
             true => Ok(Sender { name, address: address.to_owned() }),
             false => Err(format!(
                 "{text:?} is not a valid sender; expected a value such as \"Example <login@example.org>\""
@@ -63,9 +63,9 @@ impl Sender {
     }
 }
 
-/// Whether mails can go to this address. Quoted names and IP addresses in brackets are refused: nobody uses them, and servers may read them in
-/// another way.
-pub fn is_address(text: &str) -> bool {
+/// Whether this is an email address that the node can send to. Quoted local parts and bracketed IP addresses are
+/// rejected: they are rare, and servers may parse them differently.
+pub fn is_email_address(text: &str) -> bool {
     with_ascii_domain(text).is_some()
 }
 
@@ -93,12 +93,12 @@ fn ascii_label(label: &str) -> Option<String> {
 
 fn is_well_formed(text: &str) -> bool {
     let is_plain = |part: &str| {
-        let is_odd = |char: char| char.is_whitespace() || char.is_control() || "<>()[]\\,;:\"@".contains(char);
+        let is_forbidden = |char: char| char.is_whitespace() || char.is_control() || "<>()[]\\,;:\"@".contains(char);
         !part.is_empty()
             && !part.starts_with('.')
             && !part.ends_with('.')
             && !part.contains("..")
-            && !part.contains(is_odd)
+            && !part.contains(is_forbidden)
     };
     text.len() <= MAX_ADDRESS_BYTES
         && text.rsplit_once('@').is_some_and(|(name, host)| is_plain(name) && is_plain(host))
@@ -106,7 +106,7 @@ fn is_well_formed(text: &str) -> bool {
 
 impl Message {
     /// Encodes the mail in the Internet Message Format (RFC 5322), with the addresses of its envelope.
-    pub(crate) fn bytes(&self, from: &Sender, to: &str) -> Vec<u8> {
+    pub(crate) fn encode(&self, from: &Sender, to: &str) -> Vec<u8> {
         let host = from.address.rsplit_once('@').map_or("localhost", |(_, host)| host);
         let name = from.name.as_deref().unwrap_or(&self.place);
         let mail = MessageBuilder::new()
@@ -115,7 +115,7 @@ impl Message {
             .subject(one_line(&self.subject))
             .date(self.date.seconds())
             .message_id(format!("{:032x}@{host}", u128::from_be_bytes(self.id)))
-            // Automatic replies, such as those of people on holiday, ignore mails with this header (RFC 3834, section 5).
+            // This header suppresses automatic replies, such as vacation notices (RFC 3834, section 5).
             .header("Auto-Submitted", Raw::new("auto-generated"))
             .text_body(self.text.as_str())
             .html_body(self.html.as_str());
@@ -128,3 +128,7 @@ fn one_line(text: &str) -> String {
     let line = text.split(|char: char| char.is_whitespace() || char.is_control()).filter(|word| !word.is_empty());
     line.collect::<Vec<_>>().join(" ").chars().take(MAX_SUBJECT_CHARS).collect()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::is_email_address as is_address;

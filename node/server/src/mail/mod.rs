@@ -13,61 +13,70 @@ use symbolon_core::mutants::{self, Mutant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-pub use smtp::{MailError, Smtp, SmtpRelay};
+pub use smtp::{MailConfigError, Smtp, SmtpRelay};
 
 use crate::mail::message::Message;
-use crate::runtime::ports::{Mail, Unsent};
+use crate::runtime::ports::{DeliveryError, Mail};
 use crate::runtime::task;
-use crate::telemetry::Meters;
+use crate::telemetry::Metrics;
 
 /// The maximum number of queued mails. Further ones are not sent.
-pub const MAX_WAITING: usize = 256;
+pub const MAX_QUEUED: usize = 256;
 /// The maximum number of queued notifications. The rest of the queue is reserved for links that users are waiting for.
-pub const MAX_NOTIFICATIONS: usize = MAX_WAITING / 2;
+pub const MAX_NOTIFICATIONS: usize = MAX_QUEUED / 2;
 /// The maximum number of mails that are sent concurrently, not counting slow ones.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT: usize = 4;
 /// An attempt that takes longer than this continues, but no longer delays other mails.
 const SLOW_AFTER: Duration = Duration::from_secs(5);
 /// How long [`Mailer::submit`] waits for the first attempt.
 const FIRST_ATTEMPT_WAIT: Duration = Duration::from_secs(3);
-/// The pauses after failures. Many servers accept a mail from an unknown sender only after some minutes (greylisting).
-const PAUSES: [Duration; 4] =
+/// The delays before retries. Many servers accept mail from an unknown sender only after some minutes (greylisting).
+const RETRY_DELAYS: [Duration; 4] =
     [Duration::from_secs(60), Duration::from_secs(300), Duration::from_secs(600), Duration::from_secs(1200)];
 
 /// Sends mails, and reports each outcome to operators.
 pub struct Mailer {
     server: Arc<dyn Mail>,
-    meters: Arc<Meters>,
-    room: Arc<Semaphore>,
+    meters: Arc<Metrics>,
+    queue_slots: Arc<Semaphore>,
     notifications: Arc<Semaphore>,
-    ways: Arc<Semaphore>,
-    pauses: Arc<[Duration]>,
+    send_slots: Arc<Semaphore>,
+    retry_delays: Arc<[Duration]>,
     /// Set while attempts take too long to wait for, so that a series of requests does not wait for each one.
     is_slow: Arc<AtomicBool>,
 }
 
 /// Why a mail will not be sent. The log has the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NotSent {
+pub enum SubmitError {
     QueueFull,
     /// The first attempt failed permanently.
     Undeliverable,
 }
 
 impl Mailer {
-    /// By this server.
-    pub fn new(server: Arc<dyn Mail>, meters: Arc<Meters>) -> Mailer {
-        let (room, ways) = (Arc::new(Semaphore::new(MAX_WAITING)), Arc::new(Semaphore::new(AT_ONCE)));
+    /// Creates a mailer that sends through `server`.
+    pub fn new(server: Arc<dyn Mail>, meters: Arc<Metrics>) -> Mailer {
+        let (queue_slots, send_slots) =
+            (Arc::new(Semaphore::new(MAX_QUEUED)), Arc::new(Semaphore::new(MAX_CONCURRENT)));
         let notifications = Arc::new(Semaphore::new(MAX_NOTIFICATIONS));
-        Mailer { server, meters, room, notifications, ways, pauses: PAUSES.into(), is_slow: Arc::default() }
+        Mailer {
+            server,
+            meters,
+            queue_slots,
+            notifications,
+            send_slots,
+            retry_delays: RETRY_DELAYS.into(),
+            is_slow: Arc::default(),
+        }
     }
 
     /// Sets the pauses between delivery attempts.
-    pub fn pausing(self, pauses: &[Duration]) -> Mailer {
-        Mailer { pauses: pauses.into(), ..self }
+    pub fn with_retry_delays(self, pauses: &[Duration]) -> Mailer {
+        Mailer { retry_delays: pauses.into(), ..self }
     }
 
-    /// Whether there is a mail server.
+    /// Whether a mail server is configured.
     pub fn is_there(&self) -> bool {
         self.server.is_there()
     }
@@ -76,7 +85,7 @@ impl Mailer {
     ///
     /// # Errors
     /// The mail was not sent. The error contains any reply from the mail server.
-    pub async fn try_once(&self, mail: Message) -> Result<String, Unsent> {
+    pub async fn try_once(&self, mail: Message) -> Result<String, DeliveryError> {
         self.server.send(Arc::new(mail)).await
     }
 
@@ -90,67 +99,69 @@ impl Mailer {
     ///
     /// # Errors
     /// The mail will not be sent.
-    pub async fn submit(&self, mail: Message) -> Result<(), NotSent> {
-        self.await_first_attempt(self.enqueue(mail).ok_or(NotSent::QueueFull)?).await
+    pub async fn submit(&self, mail: Message) -> Result<(), SubmitError> {
+        self.await_first_attempt(self.enqueue(mail).ok_or(SubmitError::QueueFull)?).await
     }
 
     /// Queues a notification once there is room for it. Failures are only logged.
     pub async fn notify(&self, mail: Message) {
         let Ok(share) = self.notifications.clone().acquire_owned().await else { return };
-        let Ok(place) = self.room.clone().acquire_owned().await else { return };
+        let Ok(permit) = self.queue_slots.clone().acquire_owned().await else { return };
         // Sending one at a time keeps a bulk change from delaying other mail.
-        self.await_first_attempt(self.start_delivery(mail, vec![share, place])).await.ok();
+        self.await_first_attempt(self.start_delivery(mail, vec![share, permit])).await.ok();
     }
 
-    async fn await_first_attempt(&self, has_failed: oneshot::Receiver<bool>) -> Result<(), NotSent> {
+    async fn await_first_attempt(&self, has_failed: oneshot::Receiver<bool>) -> Result<(), SubmitError> {
         if self.is_slow.load(Ordering::Relaxed) {
             return Ok(());
         }
         let outcome = tokio::time::timeout(FIRST_ATTEMPT_WAIT, has_failed).await;
         self.is_slow.store(outcome.is_err(), Ordering::Relaxed);
-        if outcome == Ok(Ok(true)) { Err(NotSent::Undeliverable) } else { Ok(()) }
+        if outcome == Ok(Ok(true)) { Err(SubmitError::Undeliverable) } else { Ok(()) }
     }
 
     /// Returns `None` if the queue is full. Otherwise the receiver learns whether the first attempt failed permanently.
     fn enqueue(&self, mail: Message) -> Option<oneshot::Receiver<bool>> {
-        let Ok(place) = self.room.clone().try_acquire_owned() else {
-            self.track(&mail).end("dropped", &format!("the mail queue is full ({MAX_WAITING} messages)"));
+        let Ok(permit) = self.queue_slots.clone().try_acquire_owned() else {
+            self.track(&mail).finish("dropped", &format!("the mail queue is full ({MAX_QUEUED} messages)"));
             return None;
         };
-        Some(self.start_delivery(mail, vec![place]))
+        Some(self.start_delivery(mail, vec![permit]))
     }
 
     fn track(&self, mail: &Message) -> QueuedMail {
-        QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false }
+        QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false }
     }
 
     /// Sends a mail in the background, and releases the permits after the last attempt.
     fn start_delivery(&self, mail: Message, permits: Vec<OwnedSemaphorePermit>) -> oneshot::Receiver<bool> {
-        let waiting = self.track(&mail);
-        let (server, ways, pauses) = (self.server.clone(), self.ways.clone(), self.pauses.clone());
+        let queued = self.track(&mail);
+        let (server, send_slots, pauses) = (self.server.clone(), self.send_slots.clone(), self.retry_delays.clone());
         let (mail, is_slow) = (Arc::new(mail), self.is_slow.clone());
         let (first, has_failed) = oneshot::channel();
         task::spawn(async move {
             let _permits = permits;
             let (mut pauses, mut first) = (pauses.iter(), Some(first));
             loop {
-                let began = tokio::time::Instant::now();
-                let (outcome, problem) = match attempt(&*server, &ways, mail.clone()).await {
+                let started = tokio::time::Instant::now();
+                let (outcome, problem) = match attempt(&*server, &send_slots, mail.clone()).await {
                     Ok(_) => (Some("sent"), String::new()),
-                    Err(Unsent { problem, .. }) if smtp::is_unconfirmed(&problem) => (Some("unconfirmed"), problem),
-                    Err(Unsent { is_final, problem }) => {
+                    Err(DeliveryError { problem, .. }) if smtp::is_unconfirmed(&problem) => {
+                        (Some("unconfirmed"), problem)
+                    }
+                    Err(DeliveryError { is_final, problem }) => {
                         ((is_final || !server.is_there()).then_some("failed"), problem)
                     }
                 };
-                is_slow.fetch_and(began.elapsed() >= FIRST_ATTEMPT_WAIT, Ordering::Relaxed);
+                is_slow.fetch_and(started.elapsed() >= FIRST_ATTEMPT_WAIT, Ordering::Relaxed);
                 if let Some(first) = first.take() {
                     first.send(outcome == Some("failed")).ok();
                 }
                 let Some(pause) = pauses.next().filter(|_| outcome.is_none() && !mutants::on(Mutant::MailNotRetried))
                 else {
-                    return waiting.end(outcome.unwrap_or("failed"), &problem);
+                    return queued.finish(outcome.unwrap_or("failed"), &problem);
                 };
-                let (to, problem, again_in) = (&waiting.to, blurred(&problem), pause.as_secs());
+                let (to, problem, again_in) = (&queued.to, redact(&problem), pause.as_secs());
                 tracing::info!(to, problem, again_in, "email delivery failed; will retry");
                 tokio::time::sleep(*pause).await;
             }
@@ -160,7 +171,7 @@ impl Mailer {
 }
 
 /// Sends a mail once, when one of the concurrent slots is free.
-async fn attempt(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Result<String, Unsent> {
+async fn attempt(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Result<String, DeliveryError> {
     let slot = slots.acquire().await;
     let mut sending = server.send(mail);
     if let Ok(outcome) = tokio::time::timeout(SLOW_AFTER, &mut sending).await {
@@ -170,47 +181,47 @@ async fn attempt(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Re
     sending.await
 }
 
-/// A mail that is not sent yet. If the node stops before it is sent, the log says so.
+/// Tracks a mail until its final outcome. Logs a warning if the node stops first.
 struct QueuedMail {
     to: String,
-    meters: Arc<Meters>,
-    is_over: bool,
+    meters: Arc<Metrics>,
+    is_finished: bool,
 }
 
 impl QueuedMail {
-    fn end(mut self, outcome: &'static str, problem: &str) {
-        self.is_over = true;
+    fn finish(mut self, outcome: &'static str, problem: &str) {
+        self.is_finished = true;
         self.meters.mail(outcome);
         let to = &self.to;
         match outcome {
             "sent" => tracing::info!(to, "email sent"),
-            "unconfirmed" => tracing::warn!(to, problem = blurred(problem), "email delivery is unconfirmed"),
-            _ => tracing::warn!(to, problem = blurred(problem), "email not sent"),
+            "unconfirmed" => tracing::warn!(to, problem = redact(problem), "email delivery is unconfirmed"),
+            _ => tracing::warn!(to, problem = redact(problem), "email not sent"),
         }
     }
 }
 
 impl Drop for QueuedMail {
     fn drop(&mut self) {
-        if !self.is_over {
+        if !self.is_finished {
             tracing::warn!(to = self.to, "queued email discarded because the node is stopping");
         }
     }
 }
 
 /// The address in a form for logs, such as `e…@example.org`: its owner recognises it, and other readers do not.
-pub fn masked(address: &str) -> String {
+pub fn mask_address(address: &str) -> String {
     match address.rsplit_once('@') {
         Some((name, host)) => format!("{}…@{host}", name.chars().take(1).collect::<String>()),
         None => "…".to_owned(),
     }
 }
 
-/// The reply of a mail server without parts that it may quote from a mail: addresses of people, and links that sign them in.
-fn blurred(text: &str) -> String {
+/// Redacts what a mail server's reply may quote from a message: email addresses and sign-in links.
+fn redact(text: &str) -> String {
     let is_end = |char: char| char.is_whitespace() || "<>()[]\"',;".contains(char);
     let word = |word: &str| match word {
-        _ if word.contains('@') => masked(word),
+        _ if word.contains('@') => mask_address(word),
         _ if word.starts_with("http") || word.contains("/ui/") => "(link redacted)".to_owned(),
         _ => word.to_owned(),
     };
@@ -222,3 +233,9 @@ fn blurred(text: &str) -> String {
         })
         .collect()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    MAX_QUEUED as MAX_WAITING, MailConfigError as MailError, SubmitError as NotSent, mask_address as masked,
+};

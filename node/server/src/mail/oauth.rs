@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use serde_json::Value;
-use symbolon_core::ask::UrlSource;
+use symbolon_core::request::UrlSource;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::MailError;
+use super::MailConfigError;
 use crate::config::{MailOAuth, Settings};
 use crate::crypto::secret_text;
 use crate::net::fetch::Fetcher;
-use crate::runtime::ports::Unsent;
+use crate::runtime::ports::DeliveryError;
 
 /// The largest file with a client secret or refresh token. Microsoft's refresh tokens have a few thousand bytes.
 const MAX_SECRET_BYTES: u64 = 16 << 10;
@@ -53,7 +53,7 @@ struct Cache {
 
 impl TokenSource {
     /// The client of these settings, if there is one. No request is sent yet.
-    pub(super) fn of(node: &Settings) -> Result<Option<TokenSource>, MailError> {
+    pub(super) fn from_settings(node: &Settings) -> Result<Option<TokenSource>, MailConfigError> {
         let settings = &node.mail.oauth;
         if settings.token_url.is_empty() {
             return Ok(None);
@@ -71,7 +71,7 @@ impl TokenSource {
     }
 
     /// A current access token, and whether it came from the cache.
-    pub(super) async fn access_token(&self) -> Result<(Secret, bool), Unsent> {
+    pub(super) async fn access_token(&self) -> Result<(Secret, bool), DeliveryError> {
         let mut cache = self.cache.lock().await;
         let now = Instant::now();
         if let Some((token, _)) = cache.access.as_ref().filter(|(_, renewal)| now < *renewal) {
@@ -98,7 +98,7 @@ impl TokenSource {
     }
 
     /// Sends a token request (RFC 6749, sections 4.4 and 6), and returns the successful response.
-    async fn request(&self, refresh_token: &str) -> Result<Value, Unsent> {
+    async fn request(&self, refresh_token: &str) -> Result<Value, DeliveryError> {
         let mut fields = vec![
             ("grant_type", if refresh_token.is_empty() { "client_credentials" } else { "refresh_token" }),
             ("client_id", self.client_id.as_str()),
@@ -127,14 +127,14 @@ impl TokenSource {
     }
 }
 
-fn failure(is_final: bool, problem: &str) -> Unsent {
-    Unsent { is_final, problem: format!("the token endpoint (mail.oauth_token_url) {problem}") }
+fn failure(is_final: bool, problem: &str) -> DeliveryError {
+    DeliveryError { is_final, problem: format!("the token endpoint (mail.oauth_token_url) {problem}") }
 }
 
 /// The secret that was given directly, or else the content of its file. Empty if there is neither.
-fn secret(key: &'static str, given: &Secret, file: &Option<PathBuf>) -> Result<Secret, MailError> {
+fn secret(key: &'static str, given: &Secret, file: &Option<PathBuf>) -> Result<Secret, MailConfigError> {
     let Some(path) = file.as_ref().filter(|_| given.is_empty()) else { return Ok(given.clone()) };
-    let invalid = |problem: String| MailError::OAuthSecret { key, path: path.clone(), problem };
+    let invalid = |problem: String| MailConfigError::OAuthSecret { key, path: path.clone(), problem };
     let bytes = secret_text::read(path, MAX_SECRET_BYTES).map_err(|problem| invalid(problem.to_string()))?;
     match std::str::from_utf8(&bytes) {
         Ok("") => Err(invalid("is empty".to_owned())),

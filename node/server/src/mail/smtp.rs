@@ -28,7 +28,7 @@ use crate::mail::message::{Message, Sender, with_ascii_domain};
 use crate::net::dial::Stream;
 use crate::net::{tcp, urls};
 use crate::pki::tls::{self, TlsError};
-use crate::runtime::ports::{Mail, Pending, Relay, Unsent};
+use crate::runtime::ports::{BoxFuture, DeliveryError, Mail, Relay};
 
 /// The longest wait for the reply to a command.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,7 +41,7 @@ const UNCONFIRMED: &str = "the message may have been delivered, so it is not sen
 /// The error message for a refused `MAIL FROM`.
 const SENDER_REJECTED: &str = "rejected the sender address in mail.from";
 /// The longest wait for the reply to `QUIT`, which does not matter.
-const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest part of a server's reply that is shown, in characters.
 const MAX_REPLY_CHARS: usize = 300;
 /// Shorter passwords are not redacted: they occur in unrelated text, where a redaction would reveal them.
@@ -49,17 +49,17 @@ const MIN_REDACTED_BYTES: usize = 6;
 
 /// Why the mail server cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum MailError {
-    /// The CAs.
+pub enum MailConfigError {
+    /// The CA certificates cannot be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The CA certificates of the replicated settings.
+    /// The CA certificates in the replicated settings are invalid.
     #[error("mail.ca: {0}")]
     Ca(String),
-    /// The file with the password.
+    /// The password file cannot be used.
     #[error("mail.password_file: {path}: {problem}", path = path.display())]
     Password { path: PathBuf, problem: String },
-    /// The file with the OAuth client secret or refresh token.
+    /// The file with the OAuth client secret or refresh token cannot be used.
     #[error("{key}: {path}: {problem}", path = path.display())]
     OAuthSecret { key: &'static str, path: PathBuf, problem: String },
 }
@@ -68,7 +68,7 @@ type Client = SmtpClient<Box<dyn Stream>>;
 
 /// A mail server, and the settings with which this node connects to it.
 pub struct SmtpRelay {
-    at: MailServer,
+    server: MailServer,
     from: Sender,
     user: String,
     password: Zeroizing<String>,
@@ -79,7 +79,7 @@ pub struct SmtpRelay {
     /// The source of access tokens, if they replace the password.
     tokens: Option<TokenSource>,
     /// The name by which this node introduces itself (`EHLO`).
-    name: String,
+    ehlo_name: String,
     /// An open connection that replaces TCP for the next mail.
     stream: Mutex<Option<Box<dyn Stream>>>,
 }
@@ -90,7 +90,7 @@ impl SmtpRelay {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
+    pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailConfigError> {
         SmtpRelay::over(settings, None)
     }
 
@@ -98,27 +98,29 @@ impl SmtpRelay {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn over(settings: &Settings, stream: Option<Box<dyn Stream>>) -> Result<Option<Arc<dyn Relay>>, MailError> {
+    pub fn over(
+        settings: &Settings,
+        stream: Option<Box<dyn Stream>>,
+    ) -> Result<Option<Arc<dyn Relay>>, MailConfigError> {
         let config::MailSettings { server, from, user, password_file, password, ca, ca_pem, is_plain, oauth: _ } =
             &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
-            (given, Some(path)) if given.is_empty() => {
-                secret_text::password(path).map_err(|problem| MailError::Password { path: path.clone(), problem })?
-            }
+            (given, Some(path)) if given.is_empty() => secret_text::password(path)
+                .map_err(|problem| MailConfigError::Password { path: path.clone(), problem })?,
             (given, _) => given.clone(),
         };
         let tls = match ca_pem {
-            Some(text) => tls::for_pem("mail.ca", text).map_err(MailError::Ca)?,
+            Some(text) => tls::for_pem("mail.ca", text).map_err(MailConfigError::Ca)?,
             None if stream.is_some() => Arc::new(tls::with_pinning("mail.ca", RootCertStore::empty(), Vec::new())?),
             None => tls::for_mail(ca.as_deref())?,
         };
         let has_ca = ca.is_some() || ca_pem.is_some();
-        let name = introduction(&settings.issuer);
+        let name = ehlo_host(&settings.issuer);
         let (user, is_plain) = (user.clone(), *is_plain);
-        let tokens = TokenSource::of(settings)?;
+        let tokens = TokenSource::from_settings(settings)?;
         Ok(Some(Arc::new(SmtpRelay {
-            at,
+            server: at,
             from,
             user,
             password,
@@ -126,145 +128,151 @@ impl SmtpRelay {
             has_ca,
             is_plain,
             tokens,
-            name,
+            ehlo_name: name,
             stream: stream.into(),
         })))
     }
 
     /// Sends one mail. Returns the last reply of the server.
-    async fn deliver(&self, mail: &Message) -> Result<String, Unsent> {
-        let invalid = |what| Unsent { is_final: true, problem: format!("{what} is not a valid email address") };
+    async fn deliver(&self, mail: &Message) -> Result<String, DeliveryError> {
+        let invalid =
+            |what| DeliveryError { is_final: true, problem: format!("{what} is not a valid email address") };
         let to = with_ascii_domain(&mail.to).ok_or_else(|| invalid("the recipient"))?;
         let address = with_ascii_domain(&self.from.address).ok_or_else(|| invalid("mail.from"))?;
         let from = Sender { address, name: self.from.name.clone() };
-        let (mut client, offered) = self.open_session().await?;
+        let (mut client, extensions) = self.open_session().await?;
         let mut parameters = Parameters::new();
         if !(to.is_ascii() && from.address.is_ascii()) {
-            if !offered.has_capability(EXT_SMTP_UTF8) {
+            if !extensions.has_capability(EXT_SMTP_UTF8) {
                 let whose = if to.is_ascii() { "mail.from" } else { "the recipient's address" };
                 let problem = format!(
                     "{} does not support SMTPUTF8, which is required because {whose} has non-ASCII characters before \
                      its domain: use an ASCII address, or another mail server",
-                    self.at
+                    self.server
                 );
-                return Err(Unsent { is_final: true, problem });
+                return Err(DeliveryError { is_final: true, problem });
             }
             parameters.add("SMTPUTF8");
         }
         let begun = client.mail_from(&from.address, &parameters).await;
-        begun.map_err(|e| self.refused(SENDER_REJECTED, e))?;
-        let known = client.rcpt_to(&to, &Parameters::new()).await;
-        known.map_err(|e| self.refused("rejected the recipient address", e))?;
-        let reply = self.transmit(&mut client, &mail.bytes(&from, &to)).await?;
-        tokio::time::timeout(GOODBYE_TIMEOUT, client.quit()).await.ok();
-        Ok(words_of(&reply))
+        begun.map_err(|e| self.command_error(SENDER_REJECTED, e))?;
+        let result = client.rcpt_to(&to, &Parameters::new()).await;
+        result.map_err(|e| self.command_error("rejected the recipient address", e))?;
+        let reply = self.transmit(&mut client, &mail.encode(&from, &to)).await?;
+        tokio::time::timeout(QUIT_TIMEOUT, client.quit()).await.ok();
+        Ok(format_reply(&reply))
     }
 
     /// Connects and authenticates. Returns the connection and the server's extensions.
-    async fn open_session(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
+    async fn open_session(&self) -> Result<(Client, EhloResponse<String>), DeliveryError> {
         let Some(tokens) = &self.tokens else {
-            let (mut client, offered) = self.connect().await?;
-            self.present_password(&mut client, &offered).await?;
-            return Ok((client, offered));
+            let (mut client, extensions) = self.connect().await?;
+            self.auth_with_password(&mut client, &extensions).await?;
+            return Ok((client, extensions));
         };
         // The provider may have revoked a cached token, so a rejected one is replaced once.
         let mut may_retry = true;
         loop {
             let (token, was_cached) = tokens.access_token().await?;
-            let (mut client, offered) = self.connect().await?;
-            let Err(unsent) = self.present_token(&mut client, &offered, &token).await else {
-                return Ok((client, offered));
+            let (mut client, extensions) = self.connect().await?;
+            let Err(error) = self.auth_with_token(&mut client, &extensions, &token).await else {
+                return Ok((client, extensions));
             };
             tokens.discard(&token).await;
             if !(was_cached && std::mem::take(&mut may_retry)) {
-                return Err(unsent);
+                return Err(error);
             }
         }
     }
 
     /// Returns a connection, and whether the server is on this machine.
-    async fn dial(&self) -> Result<(Box<dyn Stream>, bool), Unsent> {
+    async fn dial(&self) -> Result<(Box<dyn Stream>, bool), DeliveryError> {
         if let Some(stream) = self.stream.lock().unwrap_or_else(PoisonError::into_inner).take() {
             return Ok((stream, true));
         }
-        let (host, port) = (self.at.host.as_str(), self.at.port);
+        let (host, port) = (self.server.host.as_str(), self.server.port);
         let connecting = tokio::time::timeout(COMMAND_TIMEOUT, tcp::connect((host, port)));
         let stream = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        let stream = stream.map_err(|problem| self.away(&format!("cannot be reached: {problem}")))?;
-        let is_near = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
-        Ok((Box::new(stream), is_near))
+        let stream = stream.map_err(|problem| self.transient_error(&format!("cannot be reached: {problem}")))?;
+        let is_loopback = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
+        Ok((Box::new(stream), is_loopback))
     }
 
-    async fn connect(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
-        let (stream, is_near) = self.dial().await?;
+    async fn connect(&self) -> Result<(Client, EhloResponse<String>), DeliveryError> {
+        let (stream, is_loopback) = self.dial().await?;
         let mut client: Client = client(stream);
-        if self.at.is_tls {
+        if self.server.is_tls {
             client = self.secure(client).await?;
-            self.hear_greeting(&mut client).await?;
+            self.read_greeting(&mut client).await?;
         } else {
-            self.hear_greeting(&mut client).await?;
-            if !self.is_plain && (!is_near || self.has_ca) {
-                client = self.turn_to_tls(client).await?;
+            self.read_greeting(&mut client).await?;
+            if !self.is_plain && (!is_loopback || self.has_ca) {
+                client = self.start_tls(client).await?;
             }
         }
-        let offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
-        Ok((client, offered))
+        let extensions = client.ehlo(&self.ehlo_name).await.map_err(|e| self.command_error("rejected EHLO", e))?;
+        Ok((client, extensions))
     }
 
-    async fn turn_to_tls(&self, mut client: Client) -> Result<Client, Unsent> {
-        let offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
-        if !offered.has_capability(EXT_START_TLS) {
-            let why = "does not offer STARTTLS, which is required because emails can contain sign-in links: enable TLS \
+    async fn start_tls(&self, mut client: Client) -> Result<Client, DeliveryError> {
+        let extensions = client.ehlo(&self.ehlo_name).await.map_err(|e| self.command_error("rejected EHLO", e))?;
+        if !extensions.has_capability(EXT_START_TLS) {
+            let reason = "does not offer STARTTLS, which is required because emails can contain sign-in links: enable TLS \
                        on the server, or set mail.plain = true and no mail.ca for a relay on a private network";
-            return Err(Unsent { is_final: true, problem: format!("{} {why}", self.at) });
+            return Err(DeliveryError { is_final: true, problem: format!("{} {reason}", self.server) });
         }
-        let turned = client.cmd(b"STARTTLS\r\n").await.and_then(AssertReply::assert_positive_completion);
-        turned.map_err(|e| self.refused("rejected STARTTLS", e))?;
+        let reply = client.cmd(b"STARTTLS\r\n").await.and_then(AssertReply::assert_positive_completion);
+        reply.map_err(|e| self.command_error("rejected STARTTLS", e))?;
         self.secure(client).await
     }
 
     /// Does the TLS handshake. Everything that the server sent before the handshake is discarded, since it was not
     /// authenticated.
-    async fn secure(&self, client: Client) -> Result<Client, Unsent> {
-        let name = ServerName::try_from(self.at.host.clone()).map_err(|e| self.away(&e.to_string()))?;
+    async fn secure(&self, client: Client) -> Result<Client, DeliveryError> {
+        let name =
+            ServerName::try_from(self.server.host.clone()).map_err(|e| self.transient_error(&e.to_string()))?;
         let handshake = TlsConnector::from(self.tls.clone()).connect(name, client.stream);
-        let shaken = tokio::time::timeout(COMMAND_TIMEOUT, handshake).await;
-        let stream = shaken.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|problem| {
+        let result = tokio::time::timeout(COMMAND_TIMEOUT, handshake).await;
+        let stream = result.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|problem| {
             let remedy =
                 "use smtp:// in mail.server for STARTTLS, and set mail.plain = true if the server has no TLS";
-            self.away(&format!("failed the TLS handshake: {}", tls::explain_handshake(&problem, remedy)))
+            self.transient_error(&format!("failed the TLS handshake: {}", tls::explain_handshake(&problem, remedy)))
         })?;
         Ok(self::client(Box::new(stream)))
     }
 
-    async fn hear_greeting(&self, client: &mut Client) -> Result<(), Unsent> {
+    async fn read_greeting(&self, client: &mut Client) -> Result<(), DeliveryError> {
         let greeting = tokio::time::timeout(COMMAND_TIMEOUT, client.read()).await;
         let greeting = greeting.unwrap_or(Err(mail_send::Error::Timeout));
         let what = match greeting {
-            Err(_) if !self.at.is_tls => {
+            Err(_) if !self.server.is_tls => {
                 "sent no valid greeting (use smtps:// in mail.server if the port expects TLS)"
             }
             Ok(_) | Err(_) => "did not send a valid greeting",
         };
-        greeting.and_then(AssertReply::assert_positive_completion).map_err(|e| self.refused(what, e))
+        greeting.and_then(AssertReply::assert_positive_completion).map_err(|e| self.command_error(what, e))
     }
 
-    async fn present_password(&self, client: &mut Client, offered: &EhloResponse<String>) -> Result<(), Unsent> {
+    async fn auth_with_password(
+        &self,
+        client: &mut Client,
+        extensions: &EhloResponse<String>,
+    ) -> Result<(), DeliveryError> {
         if self.user.is_empty() {
             return Ok(());
         }
         // All other mechanisms need credentials that this node does not have, or are made for connections without TLS.
-        let mut offered = offered.clone();
-        offered.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
+        let mut extensions = extensions.clone();
+        extensions.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
         let credentials = Credentials::new(self.user.as_str(), self.password.as_str());
-        let known = client.authenticate(&credentials, &offered).await.map(drop);
-        known.map_err(|mut error| {
+        let result = client.authenticate(&credentials, &extensions).await.map(drop);
+        result.map_err(|mut error| {
             if let mail_send::Error::UnexpectedReply(reply) | mail_send::Error::AuthenticationFailed(reply) =
                 &mut error
             {
                 reply.message = self.without_password(&reply.message);
             }
-            self.refused("rejected the credentials of mail.user", error)
+            self.command_error("rejected the credentials of mail.user", error)
         })
     }
 
@@ -280,15 +288,15 @@ impl SmtpRelay {
         redacted.replace(password, "(redacted)")
     }
 
-    async fn present_token(
+    async fn auth_with_token(
         &self,
         client: &mut Client,
-        offered: &EhloResponse<String>,
+        extensions: &EhloResponse<String>,
         token: &str,
-    ) -> Result<(), Unsent> {
-        if offered.auth_mechanisms & AUTH_XOAUTH2 == 0 {
-            let why = "does not offer XOAUTH2: use mail.password_file instead of mail.oauth_token_url";
-            return Err(Unsent { is_final: true, problem: format!("{} {why}", self.at) });
+    ) -> Result<(), DeliveryError> {
+        if extensions.auth_mechanisms & AUTH_XOAUTH2 == 0 {
+            let reason = "does not offer XOAUTH2: use mail.password_file instead of mail.oauth_token_url";
+            return Err(DeliveryError { is_final: true, problem: format!("{} {reason}", self.server) });
         }
         let credentials = Zeroizing::new(format!("user={}\x01auth=Bearer {token}\x01\x01", self.user));
         let encoded = Zeroizing::new(STANDARD.encode(credentials.as_bytes()));
@@ -302,39 +310,39 @@ impl SmtpRelay {
             ..reply
         });
         let accepted = redacted.and_then(|reply| reply.assert_code(235));
-        accepted.map_err(|e| self.refused("rejected the OAuth access token for mail.user", e))
+        accepted.map_err(|e| self.command_error("rejected the OAuth access token for mail.user", e))
     }
 
     /// Transmits the message, and returns the server's acceptance. Once the final dot is sent, only an explicit
     /// temporary rejection allows another attempt, because any other could deliver a duplicate.
-    async fn transmit(&self, client: &mut Client, message: &[u8]) -> Result<Response<String>, Unsent> {
-        let rejected = |error| self.refused("rejected the message", error);
+    async fn transmit(&self, client: &mut Client, message: &[u8]) -> Result<Response<String>, DeliveryError> {
+        let rejected = |error| self.command_error("rejected the message", error);
         client.cmd(b"DATA\r\n").await.and_then(|reply| reply.assert_code(354)).map_err(rejected)?;
         let written = tokio::time::timeout(DATA_TIMEOUT, client.write_message(message)).await;
         let written = written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        written.map_err(|problem| self.away(&format!("did not receive the whole message: {problem}")))?;
-        let why = match tokio::time::timeout(ACCEPTANCE_TIMEOUT, client.read()).await {
+        written.map_err(|problem| self.transient_error(&format!("did not receive the whole message: {problem}")))?;
+        let reason = match tokio::time::timeout(ACCEPTANCE_TIMEOUT, client.read()).await {
             Ok(Ok(reply)) if (200..300).contains(&reply.code) => return Ok(reply),
             Ok(Ok(reply)) if reply.code >= 400 => return Err(rejected(mail_send::Error::UnexpectedReply(reply))),
             Ok(_) => "closed the connection or sent an invalid response".to_owned(),
             Err(_) => format!("did not respond within {} s", ACCEPTANCE_TIMEOUT.as_secs()),
         };
-        Err(Unsent {
+        Err(DeliveryError {
             is_final: true,
-            problem: format!("{} {why} after the end of the message: {UNCONFIRMED}", self.at),
+            problem: format!("{} {reason} after the end of the message: {UNCONFIRMED}", self.server),
         })
     }
 
-    /// The failure to reach the server, which may be back soon.
-    fn away(&self, problem: &str) -> Unsent {
-        Unsent { is_final: false, problem: format!("{} {problem}", self.at) }
+    /// A transient error for a server that could not be reached.
+    fn transient_error(&self, problem: &str) -> DeliveryError {
+        DeliveryError { is_final: false, problem: format!("{} {problem}", self.server) }
     }
 
     /// The failure of a command that the server refused or did not answer. Reply codes from 500 on are permanent (RFC 5321, section 4.2.1).
-    fn refused(&self, what: &str, error: mail_send::Error) -> Unsent {
+    fn command_error(&self, what: &str, error: mail_send::Error) -> DeliveryError {
         let (is_final, words) = match &error {
             mail_send::Error::UnexpectedReply(reply) | mail_send::Error::AuthenticationFailed(reply) => {
-                (reply.code >= 500, words_of(reply))
+                (reply.code >= 500, format_reply(reply))
             }
             mail_send::Error::Timeout => (false, format!("no response within {} s", COMMAND_TIMEOUT.as_secs())),
             mail_send::Error::UnparseableReply => {
@@ -350,7 +358,7 @@ impl SmtpRelay {
             true => "; to use STARTTLS with a local server, set mail.ca to its CA certificate",
             false => "",
         };
-        Unsent { is_final, problem: format!("{} {what}: {words}{hint}", self.at) }
+        DeliveryError { is_final, problem: format!("{} {what}: {words}{hint}", self.server) }
     }
 }
 
@@ -364,7 +372,7 @@ fn client(stream: Box<dyn Stream>) -> Client {
 }
 
 /// A reply as the server wrote it, on one line.
-fn words_of(reply: &Response<String>) -> String {
+fn format_reply(reply: &Response<String>) -> String {
     let Response { code, esc, message } = reply;
     let kind = if *esc == [0; 3] { String::new() } else { format!(" {}.{}.{}", esc[0], esc[1], esc[2]) };
     let words: Vec<&str> = message.split(|char: char| char.is_whitespace() || char.is_control()).collect();
@@ -372,8 +380,8 @@ fn words_of(reply: &Response<String>) -> String {
     format!("{code}{kind} {}", words.trim())
 }
 
-/// The host of the issuer in the form for `EHLO`, where IP addresses stand in brackets (RFC 5321, section 4.1.3).
-fn introduction(issuer: &str) -> String {
+/// The issuer's host as an `EHLO` argument, with IP addresses in brackets (RFC 5321, section 4.1.3).
+fn ehlo_host(issuer: &str) -> String {
     let host = urls::parsed_host(issuer).unwrap_or_default();
     match urls::without_brackets(&host).parse::<IpAddr>() {
         Ok(IpAddr::V4(address)) => format!("[{address}]"),
@@ -383,11 +391,11 @@ fn introduction(issuer: &str) -> String {
 }
 
 impl Relay for SmtpRelay {
-    fn send(self: Arc<Self>, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
+    fn send(self: Arc<Self>, mail: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         Box::pin(async move { self.deliver(&mail).await })
     }
 
-    fn probe(self: Arc<Self>) -> Option<Pending<Result<String, String>>> {
+    fn probe(self: Arc<Self>) -> Option<BoxFuture<Result<String, String>>> {
         Some(Box::pin(async move { self.check_sender().await }))
     }
 }
@@ -397,7 +405,7 @@ impl Relay for SmtpRelay {
 pub struct Smtp(ArcSwap<Option<Arc<dyn Relay>>>);
 
 impl Smtp {
-    /// This server, or none.
+    /// Starts with this relay, or with mail disabled.
     pub fn new(server: Option<Arc<dyn Relay>>) -> Smtp {
         Smtp(ArcSwap::from_pointee(server))
     }
@@ -408,14 +416,15 @@ impl Mail for Smtp {
         self.0.load().is_some()
     }
 
-    fn send(&self, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
+    fn send(&self, mail: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         let server = Option::clone(&self.0.load());
         Box::pin(async move {
             match server {
                 Some(server) => server.send(mail).await,
-                None => {
-                    Err(Unsent { is_final: true, problem: "no mail server is configured (mail.server)".to_owned() })
-                }
+                None => Err(DeliveryError {
+                    is_final: true,
+                    problem: "no mail server is configured (mail.server)".to_owned(),
+                }),
             }
         })
     }

@@ -17,34 +17,34 @@ use crate::pki::tls;
 
 /// The maximum size of a response. The largest is the join response of a cluster with the maximum number of current and
 /// former members.
-const MAX_ANSWER_BYTES: usize = 4 << 20;
-/// Connecting, asking and reading together.
+const MAX_RESPONSE_BYTES: usize = 4 << 20;
+/// The total time for connecting, sending the request and reading the response.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout and the largest response for a plan or an export, which cover a whole configuration.
 const CONFIGURATION_LIMITS: (Duration, usize) = (Duration::from_secs(120), 128 << 20);
 
-/// Asks nodes.
+/// An HTTP client for a node's API.
 pub struct Client {
     dialler: Dialler,
     /// Whether the client can verify by certificates which node answers. If it cannot, it sends nothing to other machines.
-    knows_nodes: bool,
+    can_verify_nodes: bool,
     /// Whether the client neither sends nor receives secrets, so that any connection will do.
-    is_open: bool,
+    allows_insecure: bool,
 }
 
 pub struct NodeResponse {
     pub status: u16,
-    /// The cookie that the answer set, as it has to be sent back.
+    /// The cookie that the response set, as a `name=value` pair.
     pub cookie: Option<Zeroizing<String>>,
     /// The `ETag` header.
     pub etag: Option<String>,
-    /// The body, `null` if it is no JSON.
+    /// The body, or `null` if it is not valid JSON.
     pub body: Value,
 }
 
 /// The server certificates that a client trusts beside those that its CA signed.
 pub enum Trust<'a> {
-    /// Nobody's.
+    /// Trusts no additional certificate.
     Nobody,
     /// Trusts any certificate, so the response must authenticate itself.
     Anybody,
@@ -56,37 +56,41 @@ impl Client {
     /// A client that trusts this certificate, and those that this CA signed.
     ///
     /// # Errors
-    /// If a file holds no certificate.
+    /// A file contains no certificate.
     pub fn trusting(trust: Trust<'_>, ca: Option<&Path>) -> Result<Client, String> {
-        let (trust, knows_nodes) = match trust {
+        let (trust, can_verify_nodes) = match trust {
             Trust::Nobody => return Client::new(ca),
             Trust::Anybody => (tls::for_peers(None), true),
-            Trust::Certificate(certificate) => (tls::client_of(certificate, ca), true),
+            Trust::Certificate(certificate) => (tls::pinned_client(certificate, ca), true),
         };
         let dialler = Dialler::new(Arc::new(TcpDial), trust.map_err(|e| e.to_string())?);
-        Ok(Client { dialler, knows_nodes, is_open: false })
+        Ok(Client { dialler, can_verify_nodes, allows_insecure: false })
     }
 
     /// A client for public information, such as whether a node serves. It accepts any certificate, and connections without TLS.
     ///
     /// # Errors
     /// The errors of [`Client::trusting`].
-    pub fn of_anybody() -> Result<Client, String> {
-        Ok(Client { is_open: true, ..Client::trusting(Trust::Anybody, None)? })
+    pub fn insecure() -> Result<Client, String> {
+        Ok(Client { allows_insecure: true, ..Client::trusting(Trust::Anybody, None)? })
     }
 
     /// Adapts the client to run on the machine of a load balancer, from which nodes expect a PROXY header.
-    pub fn beside_a_balancer(self) -> Client {
+    pub fn with_proxy_header(self) -> Client {
         Client { dialler: self.dialler.through(Arc::new(BalancerDial)), ..self }
     }
 
     /// A client that trusts the certificates that this CA signed.
     ///
     /// # Errors
-    /// If the file holds no certificate.
+    /// The file contains no certificate.
     pub fn new(ca: Option<&Path>) -> Result<Client, String> {
-        let trust = tls::trusting("--ca", ca).map_err(|e| e.to_string())?;
-        Ok(Client { dialler: Dialler::new(Arc::new(TcpDial), trust), knows_nodes: ca.is_some(), is_open: false })
+        let trust = tls::client_with_ca("--ca", ca).map_err(|e| e.to_string())?;
+        Ok(Client {
+            dialler: Dialler::new(Arc::new(TcpDial), trust),
+            can_verify_nodes: ca.is_some(),
+            allows_insecure: false,
+        })
     }
 
     /// A client for API tokens. It trusts the certificates in this file, or else the system's trust store.
@@ -95,7 +99,7 @@ impl Client {
     /// If the file contains no certificate.
     pub fn for_api_token(ca: Option<&Path>) -> Result<Client, String> {
         let trust = tls::for_api_token(ca).map_err(|e| e.to_string())?;
-        Ok(Client { dialler: Dialler::new(Arc::new(TcpDial), trust), knows_nodes: true, is_open: false })
+        Ok(Client { dialler: Dialler::new(Arc::new(TcpDial), trust), can_verify_nodes: true, allows_insecure: false })
     }
 
     /// Checks that the client can tell the node at this origin from an impostor. Nothing is sent.
@@ -104,7 +108,7 @@ impl Client {
     /// A message that says what is missing.
     pub fn check(&self, origin: &str) -> Result<Target, String> {
         let target = Target::parse(origin)?;
-        match target.is_loopback() || self.is_open || (self.knows_nodes && target.is_secure()) {
+        match target.is_loopback() || self.allows_insecure || (self.can_verify_nodes && target.is_secure()) {
             true => Ok(target),
             false if target.is_secure() => Err(format!(
                 "{origin} is a remote host: specify its CA certificate with --ca, such as {}",
@@ -125,8 +129,8 @@ impl Client {
         cookie: Option<&str>,
         body: Option<&Value>,
     ) -> Result<NodeResponse, String> {
-        let right = cookie.map(|cookie| ("cookie", cookie));
-        self.send(origin, endpoint, right.as_slice(), body).await
+        let auth = cookie.map(|cookie| ("cookie", cookie));
+        self.send(origin, endpoint, auth.as_slice(), body).await
     }
 
     /// Sends a request to the node at this origin with any headers that authenticate the caller.
@@ -137,10 +141,10 @@ impl Client {
         &self,
         origin: &str,
         (method, path): (&str, &str),
-        right: &[(&str, &str)],
+        auth: &[(&str, &str)],
         body: Option<&Value>,
     ) -> Result<NodeResponse, String> {
-        let mut headers = right.to_vec();
+        let mut headers = auth.to_vec();
         headers.extend(body.map(|_| ("content-type", "application/json")));
         let bytes = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
         self.send_bytes(origin, (method, path), &headers, bytes).await
@@ -165,7 +169,7 @@ impl Client {
         Ok(NodeResponse::of(&response))
     }
 
-    /// Sends any request to the node at this origin. The request names a path, and the host is put in here.
+    /// Sends an arbitrary request to the node at this origin, and sets its `Host` header.
     ///
     /// # Errors
     /// The errors of [`Client::ask`].
@@ -176,7 +180,8 @@ impl Client {
         // A node delays the response to a change for up to `timeout_ms` while it waits for peers.
         let wait_ms = request.uri().query().and_then(|query| query.split_once("&timeout_ms=")?.1.parse().ok());
         let is_configuration = request.uri().path().starts_with(symbolon_api::configuration::PATH);
-        let (timeout, max_bytes) = if is_configuration { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_ANSWER_BYTES) };
+        let (timeout, max_bytes) =
+            if is_configuration { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
         let limit = timeout + Duration::from_millis(wait_ms.unwrap_or(0));
         let answer = async {
             let mut connection = self.dialler.connect(&target).await?;
@@ -205,10 +210,10 @@ impl Client {
     /// # Errors
     /// The errors of [`Client::certificates`].
     pub async fn certificates_for(&self, origin: &str, url: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-        let target = Target::parse(origin)?.named_as(Target::parse(url)?);
-        let anybody = tls::for_peers(None).map_err(|e| e.to_string())?;
-        let shown = tokio::time::timeout(TIMEOUT, self.dialler.certificates(&target, anybody)).await;
-        shown.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?
+        let target = Target::parse(origin)?.with_server_name_of(Target::parse(url)?);
+        let trust_any = tls::for_peers(None).map_err(|e| e.to_string())?;
+        let chain = tokio::time::timeout(TIMEOUT, self.dialler.certificates(&target, trust_any)).await;
+        chain.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?
     }
 }
 
@@ -221,15 +226,15 @@ impl NodeResponse {
         NodeResponse { status: response.status().as_u16(), cookie, etag, body }
     }
 
-    /// The answer, if its status is a success.
+    /// Returns the response if its status is 2xx.
     ///
     /// # Errors
-    /// The message in the answer.
+    /// The error message from the response body.
     pub fn success(self, origin: &str) -> Result<NodeResponse, String> {
         if (200..300).contains(&self.status) {
             return Ok(self);
         }
-        let said = self.body.get("message").and_then(Value::as_str).unwrap_or("no reason given");
-        Err(format!("{origin}: {said} (status {})", self.status))
+        let message = self.body.get("message").and_then(Value::as_str).unwrap_or("no reason given");
+        Err(format!("{origin}: {message} (status {})", self.status))
     }
 }

@@ -1,6 +1,5 @@
-//! Limits the connections of a server. When all are taken, a new caller replaces an idle connection from the network
-//! with the most connections. A network that has half of all connections, and holds up the server with them, gets no
-//! more.
+//! Limits a server's concurrent connections. At the limit, a new connection evicts an idle one from the network with
+//! the most connections. A network that uses half of all slots and has a stalled request or response gets no more.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -12,34 +11,34 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-/// An idle connection that has to make room is closed within this time. If it sent a request at the last moment, another one is chosen after this
-/// time.
-const LEAVES_WITHIN: Duration = Duration::from_millis(100);
-/// A connection is only closed for others if it has been idle for this long: sooner, a request may be on its way.
-const IDLE_MS: u64 = 1_000;
-/// A caller whose request or answer takes longer than this may hold up the server on purpose.
-const DAWDLES_MS: u64 = 2_000;
+/// How long to wait for an evicted connection to close. If it has received a request meanwhile, another one is chosen
+/// after this time.
+const EVICTION_WAIT: Duration = Duration::from_millis(100);
+/// The minimum idle time before eviction. Any sooner, a request may be in transit.
+const MIN_IDLE_MS: u64 = 1_000;
+/// A request or response that takes longer than this counts as stalled, as in a Slowloris attack.
+const STALLED_AFTER_MS: u64 = 2_000;
 
 /// The connections that a server has at one time.
 pub(crate) struct ConnectionLimits {
-    most: u32,
+    capacity: u32,
     free: Arc<Semaphore>,
     opened: Instant,
-    next: AtomicU64,
-    taken: Mutex<Taken>,
+    next_id: AtomicU64,
+    connections: Mutex<ConnectionsByNetwork>,
 }
 
 /// Connections by the network of the caller, and by their numbers.
-type Taken = BTreeMap<IpAddr, BTreeMap<u64, Arc<Activity>>>;
+type ConnectionsByNetwork = BTreeMap<IpAddr, BTreeMap<u64, Arc<Activity>>>;
 
 /// The state of one connection, by which the server chooses which to close.
 struct Activity {
     /// When the caller last began or ended a request, in milliseconds after [`ConnectionLimits::opened`].
     since: AtomicU64,
-    is_asking: AtomicBool,
-    /// Whether the caller has not read an answer yet.
-    is_stuck: Arc<AtomicBool>,
-    leaves: Notify,
+    is_busy: AtomicBool,
+    /// Whether writing is blocked because the client is not reading the response.
+    is_write_stalled: Arc<AtomicBool>,
+    evict: Notify,
 }
 
 /// The slot of a connection. It is free again once this value is dropped.
@@ -52,66 +51,67 @@ pub(crate) struct ConnectionSlot {
 
 impl ConnectionLimits {
     /// Allows this many connections at one time.
-    pub(crate) fn new(most: usize) -> Arc<ConnectionLimits> {
-        let most = u32::try_from(most).unwrap_or(u32::MAX);
-        let free = Arc::new(Semaphore::new(most as usize));
+    pub(crate) fn new(max: usize) -> Arc<ConnectionLimits> {
+        let max = u32::try_from(max).unwrap_or(u32::MAX);
+        let free = Arc::new(Semaphore::new(max as usize));
         Arc::new(ConnectionLimits {
-            most,
+            capacity: max,
             free,
             opened: Instant::now(),
-            next: AtomicU64::new(0),
-            taken: Mutex::default(),
+            next_id: AtomicU64::new(0),
+            connections: Mutex::default(),
         })
     }
 
-    /// Takes a slot for a new connection. If none is free, an idle connection is closed, or the new one waits. `None` if the caller's own network
-    /// has half of all connections, and holds up the server.
-    pub(crate) async fn take(self: &Arc<ConnectionLimits>, caller: IpAddr) -> Option<ConnectionSlot> {
+    /// Acquires a slot for a new connection. If none is free, it evicts an idle connection or waits. Returns `None`
+    /// if the caller's network uses half of all slots and is stalling the server.
+    pub(crate) async fn acquire(self: &Arc<ConnectionLimits>, caller: IpAddr) -> Option<ConnectionSlot> {
         let network = site_network(caller);
         let permit = loop {
-            if self.free.available_permits() == 0 && !self.make_room(network) {
+            if self.free.available_permits() == 0 && !self.evict_idle(network) {
                 return None;
             }
-            if let Ok(permit) = tokio::time::timeout(LEAVES_WITHIN, self.free.clone().acquire_owned()).await {
+            if let Ok(permit) = tokio::time::timeout(EVICTION_WAIT, self.free.clone().acquire_owned()).await {
                 break permit.expect("the semaphore is never closed");
             }
         };
-        let key = (network, self.next.fetch_add(1, Ordering::Relaxed));
-        let (since, is_asking) = (AtomicU64::new(self.now()), AtomicBool::new(false));
-        let activity = Arc::new(Activity { since, is_asking, is_stuck: Arc::default(), leaves: Notify::new() });
-        self.taken().entry(key.0).or_default().insert(key.1, activity.clone());
+        let key = (network, self.next_id.fetch_add(1, Ordering::Relaxed));
+        let (since, is_busy) = (AtomicU64::new(self.now()), AtomicBool::new(false));
+        let activity = Arc::new(Activity { since, is_busy, is_write_stalled: Arc::default(), evict: Notify::new() });
+        self.connections().entry(key.0).or_default().insert(key.1, activity.clone());
         Some(ConnectionSlot { limits: self.clone(), activity, key, _permit: permit })
     }
 
     /// Waits until all connections have ended.
-    pub(crate) async fn empty(&self) {
-        self.free.acquire_many(self.most).await.map(drop).unwrap_or_default();
+    pub(crate) async fn wait_until_empty(&self) {
+        self.free.acquire_many(self.capacity).await.map(drop).unwrap_or_default();
     }
 
     /// Closes the connection that has been idle for longest, from the network with the most connections. If none is
     /// idle, the new caller has to wait. Returns false if the new caller gets no slot.
-    fn make_room(&self, newcomer: IpAddr) -> bool {
-        let (taken, now) = (self.taken(), self.now());
-        let most = taken.values().map(BTreeMap::len).max().unwrap_or_default();
-        let crowded = taken.values().filter(|connections| connections.len() == most).flat_map(BTreeMap::values);
-        let idle = crowded.filter(|activity| activity.is_idle() && activity.lasts(now) >= IDLE_MS);
-        if let Some(activity) = idle.max_by_key(|activity| activity.lasts(now)) {
-            activity.leaves.notify_one();
+    fn evict_idle(&self, newcomer: IpAddr) -> bool {
+        let (taken, now) = (self.connections(), self.now());
+        let max = taken.values().map(BTreeMap::len).max().unwrap_or_default();
+        let candidates = taken.values().filter(|connections| connections.len() == max).flat_map(BTreeMap::values);
+        let idle = candidates.filter(|activity| activity.is_idle() && activity.elapsed_ms(now) >= MIN_IDLE_MS);
+        if let Some(activity) = idle.max_by_key(|activity| activity.elapsed_ms(now)) {
+            activity.evict.notify_one();
             return true;
         }
-        !self.is_held_up(&taken, newcomer)
+        !self.is_stalled_by(&taken, newcomer)
     }
 
-    /// Whether a network has half of all connections, and holds up the server.
-    fn is_held_up(&self, taken: &Taken, by: IpAddr) -> bool {
+    /// Whether a network uses half of all slots and has a stalled connection.
+    fn is_stalled_by(&self, taken: &ConnectionsByNetwork, network: IpAddr) -> bool {
         let now = self.now();
-        let dawdles = |activity: &Arc<Activity>| !activity.is_idle() && activity.lasts(now) >= DAWDLES_MS;
-        let own = taken.get(&by).filter(|own| own.len() >= (self.most as usize).div_ceil(2));
-        own.is_some_and(|own| own.values().any(dawdles))
+        let is_stalled =
+            |activity: &Arc<Activity>| !activity.is_idle() && activity.elapsed_ms(now) >= STALLED_AFTER_MS;
+        let own = taken.get(&network).filter(|own| own.len() >= (self.capacity as usize).div_ceil(2));
+        own.is_some_and(|own| own.values().any(is_stalled))
     }
 
-    fn taken(&self) -> MutexGuard<'_, Taken> {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+    fn connections(&self) -> MutexGuard<'_, ConnectionsByNetwork> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> u64 {
@@ -122,11 +122,11 @@ impl ConnectionLimits {
 impl Activity {
     /// Whether the connection has no request in progress and no unread response.
     fn is_idle(&self) -> bool {
-        !self.is_asking.load(Ordering::Relaxed) && !self.is_stuck.load(Ordering::Relaxed)
+        !self.is_busy.load(Ordering::Relaxed) && !self.is_write_stalled.load(Ordering::Relaxed)
     }
 
     /// How long the connection has been idle, or busy, in milliseconds.
-    fn lasts(&self, now: u64) -> u64 {
+    fn elapsed_ms(&self, now: u64) -> u64 {
         now.saturating_sub(self.since.load(Ordering::Relaxed))
     }
 }
@@ -134,17 +134,17 @@ impl Activity {
 impl ConnectionSlot {
     /// Counts the connection for this caller, and no longer for the load balancer that forwarded it. Returns false if the caller gets no slot: no
     /// other one is free, and their network has half of all connections and holds up the server.
-    pub(crate) fn belongs_to(&mut self, caller: IpAddr) -> bool {
-        self.leave();
+    pub(crate) fn reassign(&mut self, caller: IpAddr) -> bool {
+        self.unregister();
         self.key.0 = site_network(caller);
-        let mut taken = self.limits.taken();
-        let has_slot = self.limits.free.available_permits() > 0 || !self.limits.is_held_up(&taken, self.key.0);
+        let mut taken = self.limits.connections();
+        let has_slot = self.limits.free.available_permits() > 0 || !self.limits.is_stalled_by(&taken, self.key.0);
         taken.entry(self.key.0).or_default().insert(self.key.1, self.activity.clone());
         has_slot
     }
 
-    fn leave(&self) {
-        let (mut taken, (network, number)) = (self.limits.taken(), self.key);
+    fn unregister(&self) {
+        let (mut taken, (network, number)) = (self.limits.connections(), self.key);
         if let Entry::Occupied(mut connections) = taken.entry(network) {
             connections.get_mut().remove(&number);
             if connections.get().is_empty() {
@@ -153,29 +153,29 @@ impl ConnectionSlot {
         }
     }
 
-    /// A flag that has to be true while the caller does not read an answer.
-    pub(crate) fn is_stuck(&self) -> Arc<AtomicBool> {
-        self.activity.is_stuck.clone()
+    /// The flag that the stream must set while the client is not reading the response.
+    pub(crate) fn write_stall_flag(&self) -> Arc<AtomicBool> {
+        self.activity.is_write_stalled.clone()
     }
 
     /// The caller has sent a request, so the connection is not idle until the response is ready.
-    pub(crate) fn begin_answer(&self) {
-        self.turn(true);
+    pub(crate) fn begin_request(&self) {
+        self.set_busy(true);
     }
 
-    pub(crate) fn end_answer(&self) {
-        self.turn(false);
+    pub(crate) fn end_request(&self) {
+        self.set_busy(false);
     }
 
-    fn turn(&self, is_asking: bool) {
+    fn set_busy(&self, is_busy: bool) {
         self.activity.since.store(self.limits.now(), Ordering::Relaxed);
-        self.activity.is_asking.store(is_asking, Ordering::Relaxed);
+        self.activity.is_busy.store(is_busy, Ordering::Relaxed);
     }
 
     /// Resolves when a new caller needs the slot, and this connection is idle.
-    pub(crate) async fn is_needed(&self) {
+    pub(crate) async fn evicted(&self) {
         loop {
-            self.activity.leaves.notified().await;
+            self.activity.evict.notified().await;
             if self.activity.is_idle() {
                 return;
             }
@@ -193,6 +193,6 @@ fn site_network(caller: IpAddr) -> IpAddr {
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.leave();
+        self.unregister();
     }
 }

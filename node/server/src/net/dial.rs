@@ -14,9 +14,9 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::io::AsyncWriteExt;
 use tokio_rustls::TlsConnector;
 
-use crate::net::callers::NOBODY_BEHIND;
+use crate::net::callers::PROXY_UNKNOWN_HEADER;
 use crate::net::{tcp, urls};
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 use crate::runtime::task;
 
 /// An open connection, which handles one request at a time.
@@ -29,14 +29,14 @@ impl<T: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin> Stream for 
 /// Opens byte streams. Simulations use their own implementation.
 pub trait Dial: Send + Sync {
     /// Connects to a host and port.
-    fn dial(&self, host: String, port: u16) -> Pending<io::Result<Box<dyn Stream>>>;
+    fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>>;
 }
 
 /// Connects through the operating system.
 pub struct TcpDial;
 
 impl Dial for TcpDial {
-    fn dial(&self, host: String, port: u16) -> Pending<io::Result<Box<dyn Stream>>> {
+    fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
             let stream = tcp::connect((host.as_str(), port)).await?;
             Ok(Box::new(stream) as Box<dyn Stream>)
@@ -48,10 +48,10 @@ impl Dial for TcpDial {
 pub struct BalancerDial;
 
 impl Dial for BalancerDial {
-    fn dial(&self, host: String, port: u16) -> Pending<io::Result<Box<dyn Stream>>> {
+    fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
             let mut stream = TcpDial.dial(host, port).await?;
-            stream.write_all(NOBODY_BEHIND).await?;
+            stream.write_all(PROXY_UNKNOWN_HEADER).await?;
             Ok(stream)
         })
     }
@@ -92,8 +92,8 @@ impl Dialler {
         let io = |e: io::Error| format!("{}: {e}", target.authority);
         let stream = self.dial.dial(target.host.clone(), target.port).await.map_err(io)?;
         let stream = TlsConnector::from(tls).connect(name.clone(), stream).await.map_err(io)?;
-        let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        Ok(shown.iter().map(|one| one.clone().into_owned()).collect())
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        Ok(chain.iter().map(|one| one.clone().into_owned()).collect())
     }
 
     /// Connects to an origin.
@@ -139,20 +139,20 @@ impl Target {
     /// # Errors
     /// A message with an example of a valid origin.
     pub fn parse(origin: &str) -> Result<Target, String> {
-        let wrong = || format!("{origin:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
-        let uri: Uri = origin.parse().map_err(|_| wrong())?;
-        let (scheme, authority) = (uri.scheme_str().ok_or_else(wrong)?, uri.authority().ok_or_else(wrong)?);
+        let invalid = || format!("{origin:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
+        let uri: Uri = origin.parse().map_err(|_| invalid())?;
+        let (scheme, authority) = (uri.scheme_str().ok_or_else(invalid)?, uri.authority().ok_or_else(invalid)?);
         let host = urls::without_brackets(authority.host()).to_owned();
         let (tls, port) = match scheme {
-            "https" => (Some(ServerName::try_from(host.clone()).map_err(|_| wrong())?), 443),
+            "https" => (Some(ServerName::try_from(host.clone()).map_err(|_| invalid())?), 443),
             "http" => (None, 80),
-            _ => return Err(wrong()),
+            _ => return Err(invalid()),
         };
         Ok(Target { authority: authority.to_string(), host, port: authority.port_u16().unwrap_or(port), tls })
     }
 
     /// The same destination, with the TLS server name of `other` if both use TLS.
-    pub(crate) fn named_as(self, other: Target) -> Target {
+    pub(crate) fn with_server_name_of(self, other: Target) -> Target {
         Target { tls: self.tls.map(|own| other.tls.unwrap_or(own)), ..self }
     }
 

@@ -16,7 +16,7 @@ use hyper::header::HeaderValue;
 use hyper::http::request::Builder;
 use hyper::http::response::Parts;
 use hyper::{Request, StatusCode, header};
-use symbolon_core::ask::{Call, UrlSource, Worked};
+use symbolon_core::request::{UpstreamRequest, UrlSource, WorkResult};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -34,17 +34,17 @@ const MAX_BYTES: usize = 64 << 10;
 const MAX_PROVIDER_BYTES: usize = 1 << 20;
 /// The `Accept` header of most requests.
 const PREFERS_JSON: &str = "application/json, */*;q=0.5";
-/// Connecting, asking and reading together.
+/// The total time for connecting, sending the request and reading the response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of documents that are fetched concurrently, for each [`UrlSource`].
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT: usize = 16;
 
-/// Reads documents of others.
+/// The HTTP client for requests to apps and upstream providers, with caches and SSRF protection.
 pub struct Fetcher {
     connector: Connector,
     /// Separate limits keep self-registered clients with slow URLs from delaying sign-ins at providers.
-    configured_places: Semaphore,
-    registered_places: Semaphore,
+    configured_slots: Semaphore,
+    registered_slots: Semaphore,
     /// With separate caches, self-registered clients neither read documents from private addresses nor evict them.
     configured_documents: Cache,
     registered_documents: Cache,
@@ -56,13 +56,13 @@ impl Fetcher {
     /// private networks only if `allows_private` is set.
     ///
     /// # Errors
-    /// If the file holds no certificate.
+    /// The file contains no certificate.
     pub fn new(ca: Option<&Path>, allows_private: bool) -> Result<Fetcher, TlsError> {
         let trust = tls::for_outgoing(ca)?;
         Ok(Fetcher {
             connector: Connector::new(trust, Guard { allows_private }),
-            configured_places: Semaphore::new(AT_ONCE),
-            registered_places: Semaphore::new(AT_ONCE),
+            configured_slots: Semaphore::new(MAX_CONCURRENT),
+            registered_slots: Semaphore::new(MAX_CONCURRENT),
             configured_documents: Cache::default(),
             registered_documents: Cache::default(),
             provider_documents: Cache::default(),
@@ -75,7 +75,7 @@ impl Fetcher {
     }
 
     /// Fetches the document at a URL on behalf of the core.
-    pub async fn document_for(&self, source: UrlSource, address: String, max_age: Duration) -> Worked {
+    pub async fn document_for(&self, source: UrlSource, address: String, max_age: Duration) -> WorkResult {
         let cache = match source {
             UrlSource::Administrator => &self.configured_documents,
             UrlSource::SelfRegistered => &self.registered_documents,
@@ -83,7 +83,7 @@ impl Fetcher {
         // The core asks for a recent copy if the cached one does not fit. It then has to learn of a failure.
         let needs_recent = max_age <= MIN_INTERVAL;
         if let Some(text) = cache.fresh(&address, Lifetime::at_most(max_age), Instant::now()) {
-            return Worked::Fetched { address, text: Some(text), is_fresh: needs_recent };
+            return WorkResult::Fetched { address, text: Some(text), is_fresh: needs_recent };
         }
         let mut text = None;
         if max_age.is_zero() || cache.begin_attempt(&address, Instant::now()) {
@@ -94,7 +94,7 @@ impl Fetcher {
                 Ok((head, body)) if head.status == StatusCode::OK => {
                     text = str::from_utf8(&body).ok().map(Arc::from);
                     if is_stored {
-                        return Worked::Fetched { address, text, is_fresh: true };
+                        return WorkResult::Fetched { address, text, is_fresh: true };
                     }
                     tracing::info!(address, "a client-supplied URL did not return JSON");
                 }
@@ -105,19 +105,19 @@ impl Fetcher {
             }
         }
         let stale = cache.stale(&address, Lifetime::at_most(max_age), Instant::now()).filter(|_| !needs_recent);
-        Worked::Fetched { address, is_fresh: stale.is_none(), text: stale.or(text) }
+        WorkResult::Fetched { address, is_fresh: stale.is_none(), text: stale.or(text) }
     }
 
     /// Sends a request to an upstream provider. Only the status and the error name of the response are logged.
-    pub async fn call(&self, call: Call) -> Worked {
-        let Call { address, authorization, form, anew, accepts_stale } = call;
+    pub async fn call(&self, call: UpstreamRequest) -> WorkResult {
+        let UpstreamRequest { address, authorization, form, anew, accepts_stale } = call;
         let is_document = authorization.is_none() && form.is_none();
         let cache = &self.provider_documents;
         if is_document
             && !anew
             && let Some(text) = cache.fresh(&address, Lifetime::PROVIDER, Instant::now())
         {
-            return Worked::Called { address, text: Some(text), is_new: false };
+            return WorkResult::Called { address, text: Some(text), is_new: false };
         }
         let mut request = match form {
             // Without this exact value, GitHub's token endpoint may respond with a form.
@@ -127,7 +127,7 @@ impl Fetcher {
         if let Some(secret) = authorization {
             let Ok(mut secret) = HeaderValue::try_from(secret.as_str()) else {
                 tracing::warn!(address, "an upstream provider issued an access token with invalid characters");
-                return Worked::Called { address, text: None, is_new: true };
+                return WorkResult::Called { address, text: None, is_new: true };
             };
             secret.set_sensitive(true);
             request = request.header(header::AUTHORIZATION, secret);
@@ -153,11 +153,11 @@ impl Fetcher {
         let stale = cache
             .stale(&address, Lifetime::PROVIDER, Instant::now())
             .filter(|_| has_failed && accepts_stale && !anew);
-        Worked::Called { address, is_new: stale.is_none(), text: stale.or(text) }
+        WorkResult::Called { address, is_new: stale.is_none(), text: stale.or(text) }
     }
 
     /// Sends a request to an upstream provider for a test. The response is neither cached nor logged.
-    pub(crate) async fn probe(&self, call: Call) -> Result<(u16, String), String> {
+    pub(crate) async fn probe(&self, call: UpstreamRequest) -> Result<(u16, String), String> {
         let mut request = match call.form {
             Some(_) => Request::post(&call.address).header(header::ACCEPT, "application/json"),
             None => Request::get(&call.address).header(header::ACCEPT, PREFERS_JSON),
@@ -178,7 +178,7 @@ impl Fetcher {
             Ok(status) if status.is_success() => true,
             Ok(status) => {
                 tracing::info!(address, %status, "an app rejected a back-channel logout token");
-                // With status 400 the app says that it will never accept this token.
+                // Status 400 means that the app will never accept this token.
                 status == StatusCode::BAD_REQUEST
             }
             Err(problem) => {
@@ -224,12 +224,12 @@ impl Fetcher {
         }
         let request =
             request.body(Full::new(form.map(Bytes::from).unwrap_or_default())).map_err(|_| "invalid URL")?;
-        let places = match source {
-            UrlSource::Administrator => &self.configured_places,
-            UrlSource::SelfRegistered => &self.registered_places,
+        let slots = match source {
+            UrlSource::Administrator => &self.configured_slots,
+            UrlSource::SelfRegistered => &self.registered_slots,
         };
         let exchange = async {
-            let _place = places.acquire().await.map_err(|e| e.to_string())?;
+            let _permit = slots.acquire().await.map_err(|e| e.to_string())?;
             let (head, body) = self.connector.send(source, request).await?.into_parts();
             let Some(max_bytes) = max_bytes else { return Ok((head, Bytes::new())) };
             match Limited::new(body, max_bytes).collect().await {
@@ -249,7 +249,7 @@ impl Fetcher {
 /// The released methods without a [`UrlSource`]. They apply the rules for self-registered clients.
 #[doc(hidden)]
 impl Fetcher {
-    pub async fn document(&self, address: String, max_age: Duration) -> Worked {
+    pub async fn document(&self, address: String, max_age: Duration) -> WorkResult {
         self.document_for(UrlSource::SelfRegistered, address, max_age).await
     }
 
@@ -271,7 +271,7 @@ impl Fetcher {
     }
 }
 
-/// The name of an OAuth error, which is no secret.
+/// Extracts the OAuth error code from a response, in a form that is safe to log.
 fn error_name(body: &[u8]) -> String {
     let error = serde_json::from_slice::<serde_json::Value>(body).ok();
     let name = error.as_ref().and_then(|error| error.get("error")?.as_str()).unwrap_or_default();

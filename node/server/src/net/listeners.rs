@@ -13,7 +13,7 @@ pub const HEALTH_CONNECTIONS: usize = 32;
 /// Listening sockets that the next server can take over.
 #[derive(Clone)]
 pub struct Listeners {
-    /// That of http.listen.
+    /// The socket of `http.listen`.
     pub callers: Arc<TcpListener>,
     /// The socket of health.listen, for health checks and monitoring.
     pub health: Option<Arc<TcpListener>>,

@@ -23,12 +23,12 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tower::Service;
 
-use crate::net::callers::Callers;
+use crate::net::callers::TrustedProxies;
 use crate::net::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::net::dial::Stream;
 use crate::net::write_timeout::WriteTimeout;
 use crate::pki::tls::{ACME_TLS, ClientChain, ServerTls};
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 use crate::runtime::shutdown::{StopGuard, StopSignal, stopped};
 use crate::runtime::task;
 
@@ -39,7 +39,7 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(75);
 /// The request head and idle timeout for known proxies. They keep connections for later requests, many of them for 600
 /// s, and a request that they send on a connection which was just closed here is lost.
 const PROXY_HEAD_TIMEOUT: Duration = Duration::from_secs(660);
-/// The longest time in which a client may leave an answer unread.
+/// How long a client may leave a response unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most header fields in a request.
 const MAX_HEADERS: usize = 64;
@@ -50,7 +50,7 @@ const SPARE_FILES: usize = 64;
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
 pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The time that open requests get to finish when the server stops.
-pub const DRAIN: Duration = Duration::from_secs(10);
+pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Accepts connections. Simulations use their own implementation.
 pub trait Listen: Send + Sync + 'static {
@@ -84,7 +84,7 @@ impl<L: Listen> Listen for Arc<L> {
 
 /// Answers requests.
 pub trait Respond: Send + Sync {
-    fn answer(self: Arc<Self>, request: Request<Incoming>) -> Pending<Response<Body>>;
+    fn answer(self: Arc<Self>, request: Request<Incoming>) -> BoxFuture<Response<Body>>;
 }
 
 /// A server that is ready to run.
@@ -98,11 +98,11 @@ pub struct Server<L> {
     /// The most connections at one time. If all are taken, an idle one is closed for a new caller.
     pub max_connections: usize,
     /// The load balancers and proxies that may name the callers behind them.
-    pub callers: Arc<Callers>,
+    pub callers: Arc<TrustedProxies>,
 }
 
 impl<L: Listen> Server<L> {
-    /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN`] to finish.
+    /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN_TIMEOUT`] to finish.
     pub async fn run(self, mut stop: watch::Receiver<bool>) {
         let limits = ConnectionLimits::new(self.max_connections);
         let connections = StopGuard::new();
@@ -123,7 +123,7 @@ impl<L: Listen> Server<L> {
             let slot = tokio::select! {
                 biased;
                 () = stopped(&mut stop) => break,
-                slot = limits.take(peer.ip()) => slot,
+                slot = limits.acquire(peer.ip()) => slot,
             };
             let Some(slot) = slot else {
                 tracing::debug!(
@@ -133,7 +133,7 @@ impl<L: Listen> Server<L> {
                 );
                 continue;
             };
-            let inbound = Inbound {
+            let inbound = InboundConnection {
                 peer,
                 callers: self.callers.clone(),
                 tls: self.tls.clone(),
@@ -144,7 +144,7 @@ impl<L: Listen> Server<L> {
         }
         drop(self.listener);
         drop(connections);
-        if tokio::time::timeout(DRAIN, limits.empty()).await.is_err() {
+        if tokio::time::timeout(DRAIN_TIMEOUT, limits.wait_until_empty()).await.is_err() {
             tracing::warn!("some requests did not finish before the shutdown timeout and were aborted");
         }
     }
@@ -153,7 +153,7 @@ impl<L: Listen> Server<L> {
 /// Reduces a number of connections to what the limit on open files allows. A node without a free file descriptor
 /// could neither connect to its peers nor reopen its database.
 /// `spare` descriptors are left for other sockets.
-pub fn affordable(connections: usize, spare: usize) -> usize {
+pub fn clamp_to_file_limit(connections: usize, spare: usize) -> usize {
     let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
     let open_files = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
     let soft = open_files.and_then(|numbers| numbers.split_whitespace().next()?.parse::<usize>().ok());
@@ -169,16 +169,16 @@ pub fn affordable(connections: usize, spare: usize) -> usize {
 }
 
 /// One connection of a caller. Its stream is boxed, so that TLS and HTTP are compiled once for all kinds of streams.
-struct Inbound {
+struct InboundConnection {
     /// The other end of the connection, which may be a load balancer.
     peer: SocketAddr,
-    callers: Arc<Callers>,
+    callers: Arc<TrustedProxies>,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     responder: Arc<dyn Respond>,
     stop: StopSignal,
 }
 
-impl Inbound {
+impl InboundConnection {
     fn spawn(self, stream: Box<dyn Stream>, slot: ConnectionSlot) {
         task::spawn(self.admit(stream, slot));
     }
@@ -188,8 +188,8 @@ impl Inbound {
         let peer = self.peer;
         let found = tokio::select! {
             biased;
-            found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.find(&mut stream, peer)) => found,
-            () = slot.is_needed() => return,
+            found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.read_client_address(&mut stream, peer)) => found,
+            () = slot.evicted() => return,
         };
         let caller = match found.unwrap_or(Err("timed out waiting for the PROXY header")) {
             Ok(caller) => caller,
@@ -197,7 +197,7 @@ impl Inbound {
                 return tracing::warn!(%peer, problem, "a load balancer did not send a valid PROXY header");
             }
         };
-        if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
+        if caller.ip() != peer.ip() && !slot.reassign(caller.ip()) {
             return tracing::debug!(
                 %caller,
                 "connection rejected: the client's network uses half of all connections and sends requests too slowly"
@@ -206,12 +206,12 @@ impl Inbound {
         let slot = Arc::new(slot);
         tokio::select! {
             biased;
-            () = self.shake_hands(stream, caller, slot.clone()) => {}
-            () = slot.is_needed() => tracing::debug!(%caller, "closed an idle connection to make room for a new one"),
+            () = self.handshake_and_serve(stream, caller, slot.clone()) => {}
+            () = slot.evicted() => tracing::debug!(%caller, "closed an idle connection to make room for a new one"),
         }
     }
 
-    async fn shake_hands(self, stream: Box<dyn Stream>, caller: SocketAddr, slot: Arc<ConnectionSlot>) {
+    async fn handshake_and_serve(self, stream: Box<dyn Stream>, caller: SocketAddr, slot: Arc<ConnectionSlot>) {
         let Some(tls) = &self.tls else { return self.serve(stream, caller, None, slot).await };
         let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
         match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
@@ -236,9 +236,9 @@ impl Inbound {
         chain: Option<ClientChain>,
         slot: Arc<ConnectionSlot>,
     ) {
-        let Inbound { peer, callers, responder, stop, .. } = self;
-        let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck());
-        let patience = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
+        let InboundConnection { peer, callers, responder, stop, .. } = self;
+        let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag());
+        let head_timeout = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
         let service = service_fn(move |mut request: Request<Incoming>| {
             let caller = callers.behind(caller, request.headers());
             request.extensions_mut().insert(ConnectInfo(caller));
@@ -247,16 +247,16 @@ impl Inbound {
             }
             let (responder, slot) = (responder.clone(), slot.clone());
             async move {
-                slot.begin_answer();
-                let answer = responder.answer(request).await;
-                slot.end_answer();
-                Ok::<_, Infallible>(answer)
+                slot.begin_request();
+                let response = responder.answer(request).await;
+                slot.end_request();
+                Ok::<_, Infallible>(response)
             }
         });
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .auto_date_header(false)
-            .header_read_timeout(patience)
+            .header_read_timeout(head_timeout)
             .max_headers(MAX_HEADERS)
             .max_buf_size(MAX_BUFFER_BYTES)
             .serve_connection(TokioIo::new(stream), service);
@@ -312,21 +312,21 @@ pub async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListene
         io::ErrorKind::AddrInUse => ListenError::InUse {
             key,
             address,
-            holder: holder(address.port()).map(|holder| format!(" by {holder}")).unwrap_or_default(),
+            holder: port_owner(address.port()).map(|holder| format!(" by {holder}")).unwrap_or_default(),
         },
         _ => ListenError::Other { key, address, source },
     })
 }
 
 /// The process that listens on a local TCP port, if `/proc` shows it.
-fn holder(port: u16) -> Option<String> {
+fn port_owner(port: u16) -> Option<String> {
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| listening_inode(table, port))?;
     let wanted = format!("socket:[{inode}]");
     for process in std::fs::read_dir("/proc").ok()?.flatten() {
         let Ok(descriptors) = std::fs::read_dir(process.path().join("fd")) else { continue };
-        let holds =
+        let is_socket =
             |link: std::fs::DirEntry| std::fs::read_link(link.path()).is_ok_and(|to| to.as_os_str() == &*wanted);
-        if descriptors.flatten().any(holds) {
+        if descriptors.flatten().any(is_socket) {
             let name = std::fs::read_to_string(process.path().join("comm")).unwrap_or_default();
             return Some(format!("{} (pid {})", name.trim(), process.file_name().to_string_lossy()));
         }
@@ -342,3 +342,7 @@ fn listening_inode(table: &str, port: u16) -> Option<String> {
     let found = lines.find(|fields| fields.len() > 9 && fields[1].ends_with(&end) && fields[3] == LISTEN)?;
     Some(found[9].to_owned())
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DRAIN_TIMEOUT as DRAIN, clamp_to_file_limit as affordable};

@@ -38,7 +38,7 @@ pub(crate) fn origin_as_written(address: &str) -> Option<String> {
 }
 
 /// Whether an `Origin` header and a `Host` header name the same host and port.
-pub(crate) fn is_at(origin: &str, host: &str) -> bool {
+pub(crate) fn matches_host(origin: &str, host: &str) -> bool {
     let Some((scheme, _)) = origin.split_once("://") else { return false };
     !host.is_empty() && is_same_origin(origin, &format!("{scheme}://{host}"))
 }
@@ -70,7 +70,7 @@ pub(crate) fn with_default_scheme(address: &str) -> String {
 }
 
 /// Lowercases the scheme and host of an address, so that it is registered as browsers send it.
-pub(crate) fn with_small_host(address: &str) -> String {
+pub(crate) fn with_lowercase_host(address: &str) -> String {
     let host = address.find("://").map_or(0, |at| at + "://".len());
     let path = address[host..].find('/').map_or(address.len(), |at| host + at);
     address[..path].to_ascii_lowercase() + &address[path..]
@@ -155,7 +155,7 @@ mod tests {
             ("https://", "", false),
             ("null", "null", false),
         ] {
-            assert_eq!(is_at(origin, host), expected, "{origin:?}");
+            assert_eq!(matches_host(origin, host), expected, "{origin:?}");
         }
     }
 }

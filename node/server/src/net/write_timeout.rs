@@ -1,5 +1,5 @@
-//! A byte stream with a write timeout. A client that sends requests but never reads the answers loses its connection.
-//! Reads have timeouts of their own elsewhere.
+//! A byte stream with a write timeout, which disconnects a client that sends requests but never reads the responses.
+//! Read timeouts are enforced elsewhere.
 
 use std::future::Future;
 use std::io::{self, IoSlice};
@@ -27,11 +27,11 @@ impl<S: Unpin> WriteTimeout<S> {
     }
 
     /// Makes the stream set `is_stalled` to true while the other side accepts no bytes.
-    pub fn telling(self, is_stalled: Arc<AtomicBool>) -> WriteTimeout<S> {
+    pub fn with_stall_flag(self, is_stalled: Arc<AtomicBool>) -> WriteTimeout<S> {
         WriteTimeout { is_stalled, ..self }
     }
 
-    fn within<T>(
+    fn poll_with_timeout<T>(
         &mut self,
         context: &mut Context<'_>,
         act: impl FnOnce(Pin<&mut S>, &mut Context<'_>) -> Poll<io::Result<T>>,
@@ -61,7 +61,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.within(context, |stream, context| stream.poll_write(context, bytes))
+        self.poll_with_timeout(context, |stream, context| stream.poll_write(context, bytes))
     }
 
     fn poll_write_vectored(
@@ -69,7 +69,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.within(context, |stream, context| stream.poll_write_vectored(context, slices))
+        self.poll_with_timeout(context, |stream, context| stream.poll_write_vectored(context, slices))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -77,10 +77,10 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.within(context, |stream, context| stream.poll_flush(context))
+        self.poll_with_timeout(context, |stream, context| stream.poll_flush(context))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.within(context, |stream, context| stream.poll_shutdown(context))
+        self.poll_with_timeout(context, |stream, context| stream.poll_shutdown(context))
     }
 }

@@ -25,11 +25,11 @@ use crate::pki::{key_type, pem};
 pub const CERTIFICATE: &str = "ca.pem";
 pub const KEY: &str = "ca.key";
 
-/// The subject name of the authorities that this program makes, and so the issuer name in the certificates that they sign.
+/// The subject name of every CA that Symbolon creates, and so the issuer name in the certificates that it signs.
 pub(crate) const SUBJECT: &str = "CN=Symbolon development CA";
 
 /// Certificates are valid from an hour before they are made, for callers whose clocks are slow.
-const BACKDATED: Duration = Duration::from_secs(3600);
+const BACKDATE_BY: Duration = Duration::from_secs(3600);
 
 /// The lifetime of the certificates that nodes issue and renew automatically.
 pub const LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -37,19 +37,19 @@ pub const LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
 pub const MAX_LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
 /// The longest length for [`from_now`] that stays within [`MAX_LIFETIME`], which includes the backdating and the last
 /// second.
-pub const MAX_LENGTH: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATED.as_secs() - 1);
+pub const MAX_LENGTH: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATE_BY.as_secs() - 1);
 const CA_LIFETIME: Duration = Duration::from_secs(20 * LIFETIME.as_secs());
 /// Operators are warned this long before a CA expires, because every client needs its new certificate.
-pub const CA_NOTICE: Duration = Duration::from_secs(180 * 24 * 3600);
+pub const CA_WARNING_PERIOD: Duration = Duration::from_secs(180 * 24 * 3600);
 
-/// An authority with its private key.
-pub struct Authority {
+/// A CA certificate and its private key.
+pub struct CertificateAuthority {
     /// Its certificate, PEM.
     pub certificate: String,
     pair: KeyPair,
 }
 
-/// When a certificate is good.
+/// The validity period of a certificate.
 #[derive(Clone, Copy, Debug)]
 pub enum Validity {
     /// The certificate is valid for twenty years, regardless of the clock. Too long for a server certificate.
@@ -58,60 +58,60 @@ pub enum Validity {
     Between(Wall, Wall),
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Creates a CA that is valid until 2045.
     ///
     /// # Errors
     /// An error of `rcgen`.
-    pub fn generate() -> Result<Authority, rcgen::Error> {
-        Authority::generate_at(Wall(0))
+    pub fn generate() -> Result<CertificateAuthority, rcgen::Error> {
+        CertificateAuthority::generate_at(Wall(0))
     }
 
     /// Creates a CA that is valid for twenty years from `now`, and at least until 2045.
     ///
     /// # Errors
     /// An error of `rcgen`.
-    pub fn generate_at(now: Wall) -> Result<Authority, rcgen::Error> {
-        Authority::self_signed(new_key()?, now)
+    pub fn generate_at(now: Wall) -> Result<CertificateAuthority, rcgen::Error> {
+        CertificateAuthority::self_signed(new_key()?, now)
     }
 
     /// The same CA with a new expiry date. It keeps its key and name, so the certificates that it signed stay valid.
     ///
     /// # Errors
     /// Its file contains anything but one certificate that `symbolon` created.
-    pub fn renewed(self, now: Wall) -> Result<Authority, String> {
-        let is_alone = pem::certificates_in(self.certificate.as_bytes())?.len() == 1;
-        if !is_alone || self.expiry().is_none() {
+    pub fn renewed(self, now: Wall) -> Result<CertificateAuthority, String> {
+        let is_single = pem::certificates_in(self.certificate.as_bytes())?.len() == 1;
+        if !is_single || self.expiry().is_none() {
             return Err("must contain only the certificate of a CA that Symbolon created".to_owned());
         }
-        Authority::self_signed(self.pair, now).map_err(|problem| format!("cannot be renewed: {problem}"))
+        CertificateAuthority::self_signed(self.pair, now).map_err(|problem| format!("cannot be renewed: {problem}"))
     }
 
-    fn self_signed(pair: KeyPair, now: Wall) -> Result<Authority, rcgen::Error> {
-        let mut params = params()?;
+    fn self_signed(pair: KeyPair, now: Wall) -> Result<CertificateAuthority, rcgen::Error> {
+        let mut params = ca_params()?;
         params.serial_number = Some(random_serial()?);
         // A host without a real-time clock may start in 1970.
         params.not_after = params.not_after.max(date::utc(now.after(CA_LIFETIME)));
-        Ok(Authority { certificate: params.self_signed(&pair)?.pem(), pair })
+        Ok(CertificateAuthority { certificate: params.self_signed(&pair)?.pem(), pair })
     }
 
     /// When the CA expires, if `symbolon` created it.
     pub fn expiry(&self) -> Option<Wall> {
-        expiry(&parsed(&self.certificate)?)
+        expiry(&parse_first(&self.certificate)?)
     }
 
-    /// Reads the authority in a directory.
+    /// Reads the CA from a directory, and checks that its key matches its certificate.
     ///
     /// # Errors
     /// A message that names the file.
-    pub fn read(directory: &Path) -> Result<Authority, String> {
+    pub fn read(directory: &Path) -> Result<CertificateAuthority, String> {
         let pair = read_key(&directory.join(KEY))?;
         let path = directory.join(CERTIFICATE);
         let certificate = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
-        let signed = parsed(&certificate);
+        let signed = parse_first(&certificate);
         let point = signed.as_ref().map(|signed| signed.tbs_certificate().subject_public_key_info());
         match point.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
-            true => Ok(Authority { certificate, pair }),
+            true => Ok(CertificateAuthority { certificate, pair }),
             false => Err(format!(
                 "{}: the key does not match {CERTIFICATE} in the same directory",
                 directory.join(KEY).display()
@@ -121,7 +121,7 @@ impl Authority {
 
     /// The subject key identifier of the authority. The certificates that it signed repeat it as their authority key identifier.
     pub fn key_id(&self) -> Option<Vec<u8>> {
-        key_id(&parsed(&self.certificate)?)
+        key_id(&parse_first(&self.certificate)?)
     }
 
     /// Its private key, PEM.
@@ -140,14 +140,14 @@ impl Authority {
         key: &impl PublicKeyData,
         validity: Validity,
     ) -> Result<String, rcgen::Error> {
-        let mut wanted = CertificateParams::new(hosts)?;
-        wanted.distinguished_name = common_name(name);
-        wanted.serial_number = Some(random_serial()?);
-        limit(&mut wanted, validity);
-        wanted.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        wanted.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        wanted.use_authority_key_identifier_extension = true;
-        Ok(wanted.signed_by(key, &Issuer::new(params()?, &self.pair))?.pem())
+        let mut leaf = CertificateParams::new(hosts)?;
+        leaf.distinguished_name = common_name(name);
+        leaf.serial_number = Some(random_serial()?);
+        set_validity(&mut leaf, validity);
+        leaf.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        leaf.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        leaf.use_authority_key_identifier_extension = true;
+        Ok(leaf.signed_by(key, &Issuer::new(ca_params()?, &self.pair))?.pem())
     }
 }
 
@@ -158,8 +158,8 @@ pub(super) fn expiry_in(file: &Path, id: &[u8]) -> Option<Wall> {
 }
 
 fn expiry(ca: &Certificate) -> Option<Wall> {
-    let ends = Wall::from_seconds(ca.tbs_certificate().validity().not_after.to_unix_duration().as_secs());
-    (ca.tbs_certificate().subject().to_string() == SUBJECT).then_some(ends)
+    let not_after = Wall::from_seconds(ca.tbs_certificate().validity().not_after.to_unix_duration().as_secs());
+    (ca.tbs_certificate().subject().to_string() == SUBJECT).then_some(not_after)
 }
 
 fn key_id(ca: &Certificate) -> Option<Vec<u8>> {
@@ -215,10 +215,10 @@ impl PublicKeyData for P256 {
 
 /// The validity of a certificate that is made now. It begins an hour earlier, for callers whose clocks are slow.
 pub fn from_now(now: Wall, length: Duration) -> Validity {
-    Validity::Between(now.before(BACKDATED), now.after(length))
+    Validity::Between(now.before(BACKDATE_BY), now.after(length))
 }
 
-/// The hosts under which a node with these settings is called: this machine, its own address, and the issuer.
+/// The host names under which clients reach a node with these settings: loopback, its own address and the issuer.
 pub fn hosts(settings: &Settings) -> Vec<String> {
     let ip = Some(settings.listen.ip()).filter(|ip| !ip.is_unspecified()).map(|ip| ip.to_string());
     with_local(ip.into_iter().chain(host(&settings.address)).chain(host(&settings.issuer)))
@@ -240,7 +240,7 @@ fn with_local(named: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// The first certificate in this PEM.
-fn parsed(text: &str) -> Option<Certificate> {
+fn parse_first(text: &str) -> Option<Certificate> {
     Certificate::from_der(pem::certificates_in(text.as_bytes()).ok()?.first()?).ok()
 }
 
@@ -249,10 +249,10 @@ fn host(origin: &str) -> Option<String> {
 }
 
 /// The parameters of an authority's own certificate. Only the key differs between authorities, so an authority can be restored from its key alone.
-fn params() -> Result<CertificateParams, rcgen::Error> {
+fn ca_params() -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.distinguished_name = common_name(SUBJECT.trim_start_matches("CN="));
-    limit(&mut params, Validity::Long);
+    set_validity(&mut params, Validity::Long);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
@@ -264,9 +264,13 @@ fn common_name(name: &str) -> DistinguishedName {
     full
 }
 
-fn limit(params: &mut CertificateParams, validity: Validity) {
+fn set_validity(params: &mut CertificateParams, validity: Validity) {
     (params.not_before, params.not_after) = match validity {
         Validity::Long => (date_time_ymd(2025, 1, 1), date_time_ymd(2045, 1, 1)),
-        Validity::Between(begins, ends) => (date::utc(begins), date::utc(ends)),
+        Validity::Between(not_before, not_after) => (date::utc(not_before), date::utc(not_after)),
     };
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::CertificateAuthority as Authority;

@@ -1,9 +1,9 @@
-//! Distinguished names of entries (RFC 4514), compared as directories compare them: without regard to case and to blanks (RFC 4517, section
-//! 4.2.15).
+//! Parses LDAP distinguished names (RFC 4514), and compares them as directories do: ignoring case and insignificant
+//! spaces (RFC 4517, section 4.2.15).
 
 use std::collections::BTreeSet;
 
-/// Names that an attribute has beside its usual one (RFC 4519).
+/// The OIDs and long names of attributes, each with its short name (RFC 4519).
 const ALIASES: &[(&str, &str)] = &[
     ("2.5.4.3", "cn"),
     ("commonname", "cn"),
@@ -32,18 +32,18 @@ const ALIASES: &[(&str, &str)] = &[
 pub struct Dn(Vec<BTreeSet<(String, String)>>);
 
 impl Dn {
-    /// Parses a distinguished name. `None` if the text is none.
+    /// Parses a distinguished name. Returns `None` if it is invalid.
     pub fn parse(text: &str) -> Option<Dn> {
-        let (mut steps, mut step, mut rest) = (Vec::new(), BTreeSet::new(), text);
+        let (mut rdns, mut rdn, mut rest) = (Vec::new(), BTreeSet::new(), text);
         loop {
             let (attribute, after) = rest.split_once('=')?;
-            let (value, end, after) = value(after)?;
-            step.insert((attribute_name(attribute)?, folded(&value)));
+            let (value, end, after) = parse_value(after)?;
+            rdn.insert((attribute_name(attribute)?, normalize_value(&value)));
             if end != Some('+') {
-                steps.push(std::mem::take(&mut step));
+                rdns.push(std::mem::take(&mut rdn));
             }
             if end.is_none() {
-                return Some(Dn(steps));
+                return Some(Dn(rdns));
             }
             rest = after;
         }
@@ -64,7 +64,7 @@ impl Dn {
 pub fn parent(name: &str) -> Option<&str> {
     let mut rest = name;
     loop {
-        let (_, end, after) = value(rest.split_once('=')?.1)?;
+        let (_, end, after) = parse_value(rest.split_once('=')?.1)?;
         match end? {
             '+' => rest = after,
             _ => return Some(after.trim_start()),
@@ -77,7 +77,7 @@ pub fn common_name(name: &str) -> Option<String> {
     let mut rest = name;
     loop {
         let (attribute, after) = rest.split_once('=')?;
-        let (value, end, after) = value(after)?;
+        let (value, end, after) = parse_value(after)?;
         match attribute_name(attribute)?.as_str() {
             "cn" => return Some(value.trim().to_owned()),
             _ if end == Some('+') => rest = after,
@@ -86,8 +86,8 @@ pub fn common_name(name: &str) -> Option<String> {
     }
 }
 
-/// Text in the form in which values are compared: lower case, and one blank for several.
-pub fn folded(text: &str) -> String {
+/// Normalizes a value for comparison: lowercases it and collapses whitespace.
+pub fn normalize_value(text: &str) -> String {
     text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -95,12 +95,12 @@ fn attribute_name(text: &str) -> Option<String> {
     let name = text.trim().to_ascii_lowercase();
     let name = name.strip_prefix("oid.").unwrap_or(&name);
     let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));
-    let usual = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, usual)| usual);
-    is_name.then(|| usual.to_owned())
+    let canonical = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, canonical)| canonical);
+    is_name.then(|| canonical.to_owned())
 }
 
 /// The value at the beginning of `text`, the character that ends it, and what follows.
-fn value(text: &str) -> Option<(String, Option<char>, &str)> {
+fn parse_value(text: &str) -> Option<(String, Option<char>, &str)> {
     let (mut bytes, mut rest) = (Vec::new(), text);
     let (end, rest) = loop {
         let Some(char) = rest.chars().next() else { break (None, rest) };
@@ -128,3 +128,7 @@ fn unescape<'a>(text: &'a str, bytes: &mut Vec<u8>) -> Option<&'a str> {
     bytes.extend_from_slice(&text.as_bytes()[..length]);
     Some(&text[length..])
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::normalize_value as folded;

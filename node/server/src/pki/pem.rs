@@ -1,5 +1,5 @@
-//! Certificates and private keys in PEM, as people, Windows and other programs save them. A file in another format is refused with the command that
-//! converts it. Messages never show a key.
+//! Reads PEM certificates and private keys, including files saved by Windows tools. The error for any other format
+//! names the command that converts it. Messages never contain key material.
 
 use std::path::Path;
 
@@ -15,36 +15,40 @@ use zeroize::Zeroizing;
 use crate::crypto::secret_text;
 use crate::pki::key_type::{self, fields};
 
-/// The longest file that is read, in bytes: the authorities of a system take a quarter of a megabyte.
+/// The maximum file size. A system CA bundle is about 250 KB.
 const MAX_BYTES: u64 = 16 << 20;
 
 /// The problem with a certificate signing request in place of a certificate.
-const REQUEST: &str = "contains a certificate signing request: use the certificate that the CA issued for it";
+const CSR_ERROR: &str = "contains a certificate signing request: use the certificate that the CA issued for it";
 
 /// A format of certificates and keys that is not accepted here.
-struct OtherForm {
-    is_it: fn(&[u8]) -> bool,
+struct UnsupportedFormat {
+    matches: fn(&[u8]) -> bool,
     name: &'static str,
     /// The command that converts a file in this format to PEM.
-    mend: &'static str,
+    convert_command: &'static str,
 }
 
-const OTHER_FORMS: &[OtherForm] = &[
-    OtherForm {
-        is_it: is_pfx,
+const UNSUPPORTED_FORMATS: &[UnsupportedFormat] = &[
+    UnsupportedFormat {
+        matches: is_pfx,
         name: "a PFX (PKCS#12) file",
-        mend: "`openssl pkcs12 -nodes -in FILE -out both.pem`, and use the result as both certificate and key",
+        convert_command: "`openssl pkcs12 -nodes -in FILE -out both.pem`, and use the result as both certificate and key",
     },
-    OtherForm {
-        is_it: is_der_certificate,
+    UnsupportedFormat {
+        matches: is_der_certificate,
         name: "a DER-encoded certificate",
-        mend: "`openssl x509 -inform der -in FILE -out server.pem`",
+        convert_command: "`openssl x509 -inform der -in FILE -out server.pem`",
     },
-    OtherForm { is_it: is_der, name: "DER-encoded", mend: "`openssl pkey -inform der -in FILE -out server.key`" },
-    OtherForm {
-        is_it: |text| has(text, "BEGIN PKCS7"),
+    UnsupportedFormat {
+        matches: is_der,
+        name: "DER-encoded",
+        convert_command: "`openssl pkey -inform der -in FILE -out server.key`",
+    },
+    UnsupportedFormat {
+        matches: |text| contains(text, "BEGIN PKCS7"),
         name: "a PKCS#7 file",
-        mend: "`openssl pkcs7 -print_certs -in FILE -out server.pem`",
+        convert_command: "`openssl pkcs7 -print_certs -in FILE -out server.pem`",
     },
 ];
 
@@ -57,11 +61,11 @@ pub(crate) fn certificates_in(text: &[u8]) -> Result<Vec<CertificateDer<'static>
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match found {
         Ok(found) if !found.is_empty() => Ok(found),
-        Ok(_) if has(text, "CERTIFICATE REQUEST") => Err(REQUEST.to_owned()),
-        Ok(_) if has(text, "BEGIN TRUSTED CERTIFICATE") => {
+        Ok(_) if contains(text, "CERTIFICATE REQUEST") => Err(CSR_ERROR.to_owned()),
+        Ok(_) if contains(text, "BEGIN TRUSTED CERTIFICATE") => {
             Err("contains a certificate with OpenSSL trust settings: remove them with `openssl x509`".to_owned())
         }
-        Ok(_) if has(text, "PRIVATE KEY") => Err("contains a private key but no PEM certificate".to_owned()),
+        Ok(_) if contains(text, "PRIVATE KEY") => Err("contains a private key but no PEM certificate".to_owned()),
         Ok(_) => Err("contains no PEM certificate".to_owned()),
         Err(problem) => Err(format!("contains a damaged PEM certificate: {problem}")),
     }
@@ -79,9 +83,9 @@ pub(crate) fn revocations(path: &Path) -> Result<Vec<CertificateRevocationListDe
 
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
     let text = read(path)?;
-    if has(&text, "BEGIN ENCRYPTED PRIVATE KEY") || has(&text, "Proc-Type: 4,ENCRYPTED") {
-        let right = "decrypt it with `openssl pkey -in FILE -out server.key`";
-        return Err(format!("is encrypted with a passphrase: {right}"));
+    if contains(&text, "BEGIN ENCRYPTED PRIVATE KEY") || contains(&text, "Proc-Type: 4,ENCRYPTED") {
+        let remedy = "decrypt it with `openssl pkey -in FILE -out server.key`";
+        return Err(format!("is encrypted with a passphrase: {remedy}"));
     }
     PrivateKeyDer::from_pem_slice(&text).map_err(|_| missing_key(&text))
 }
@@ -90,21 +94,23 @@ pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String>
 fn missing_key(text: &[u8]) -> String {
     let unsupported = |kind: &str| format!("contains {kind}, which is not supported: {}", key_type::REMEDY);
     match () {
-        () if has(text, "BEGIN OPENSSH PRIVATE KEY") => unsupported("an OpenSSH key"),
-        () if has(text, "BEGIN DSA PRIVATE KEY") => unsupported("a key of type DSA"),
-        () if has(text, "PRIVATE KEY") => "contains a damaged private key: copy the file again".to_owned(),
-        () if has(text, "CERTIFICATE REQUEST") => {
+        () if contains(text, "BEGIN OPENSSH PRIVATE KEY") => unsupported("an OpenSSH key"),
+        () if contains(text, "BEGIN DSA PRIVATE KEY") => unsupported("a key of type DSA"),
+        () if contains(text, "PRIVATE KEY") => "contains a damaged private key: copy the file again".to_owned(),
+        () if contains(text, "CERTIFICATE REQUEST") => {
             "contains a certificate signing request: use the private key that the request was created with".to_owned()
         }
-        () if has(text, "BEGIN CERTIFICATE") => "contains a certificate but no private key".to_owned(),
-        () if has(text, "PUBLIC KEY") => "contains a public key: use the matching private key".to_owned(),
+        () if contains(text, "BEGIN CERTIFICATE") => "contains a certificate but no private key".to_owned(),
+        () if contains(text, "PUBLIC KEY") => "contains a public key: use the matching private key".to_owned(),
         () => "contains no PEM private key".to_owned(),
     }
 }
 
 /// Whether the file for the certificate contains the key, and the other way around.
 pub(crate) fn are_swapped(cert: &Path, key: &Path) -> bool {
-    read(cert).is_ok_and(|text| has(&text, "PRIVATE KEY")) && certificates(key).is_ok() && private_key(key).is_err()
+    read(cert).is_ok_and(|text| contains(&text, "PRIVATE KEY"))
+        && certificates(key).is_ok()
+        && private_key(key).is_err()
 }
 
 /// The chain as callers need it, with the certificate of this key in front; `None` if none of them belongs to the key.
@@ -146,21 +152,21 @@ fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     }
     let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| e.to_string())?);
     if is_der_request(&bytes) {
-        return Err(REQUEST.to_owned());
+        return Err(CSR_ERROR.to_owned());
     }
-    if let Some(form) = OTHER_FORMS.iter().find(|form| (form.is_it)(&bytes)) {
-        let mend = form.mend.replace("FILE", &path.display().to_string());
-        return Err(format!("is {}, but PEM is required: convert it with {mend}", form.name));
+    if let Some(form) = UNSUPPORTED_FORMATS.iter().find(|form| (form.matches)(&bytes)) {
+        let command = form.convert_command.replace("FILE", &path.display().to_string());
+        return Err(format!("is {}, but PEM is required: convert it with {command}", form.name));
     }
-    Ok(secret_text::meant(&bytes))
+    Ok(secret_text::normalize(&bytes))
 }
 
-fn has(text: &[u8], words: &str) -> bool {
-    text.windows(words.len()).any(|window| window == words.as_bytes())
+fn contains(text: &[u8], needle: &str) -> bool {
+    text.windows(needle.len()).any(|window| window == needle.as_bytes())
 }
 
 /// The content of an ASN.1 sequence whose length takes one or two bytes.
-fn content(bytes: &[u8]) -> Option<&[u8]> {
+fn sequence_content(bytes: &[u8]) -> Option<&[u8]> {
     match bytes {
         [0x30, 0x82, _, _, rest @ ..] | [0x30, 0x81, _, rest @ ..] => Some(rest),
         [0x30, length, rest @ ..] if *length < 0x80 => Some(rest),
@@ -169,7 +175,7 @@ fn content(bytes: &[u8]) -> Option<&[u8]> {
 }
 
 fn is_der(bytes: &[u8]) -> bool {
-    content(bytes).is_some_and(|inner| matches!(inner, [0x30 | 0x02, ..]))
+    sequence_content(bytes).is_some_and(|inner| matches!(inner, [0x30 | 0x02, ..]))
 }
 
 fn is_der_certificate(bytes: &[u8]) -> bool {
@@ -190,5 +196,5 @@ fn signed_fields(bytes: &[u8]) -> Option<Vec<AnyRef<'_>>> {
 }
 
 fn is_pfx(bytes: &[u8]) -> bool {
-    content(bytes).is_some_and(|inner| inner.starts_with(&[0x02, 0x01, 0x03]))
+    sequence_content(bytes).is_some_and(|inner| inner.starts_with(&[0x02, 0x01, 0x03]))
 }

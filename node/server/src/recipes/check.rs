@@ -5,18 +5,18 @@ use std::fmt;
 
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::new_client;
-use symbolon_core::characters::Suspect;
+use symbolon_core::characters::SuspiciousChar;
 
-use super::fill::next;
+use super::fill::next_placeholder;
 use super::{Addresses, Demotion, Recipe};
-use crate::config::saved;
+use crate::config::text_files;
 
 /// Values that every recipe has, beside its own roles and parameters, and the endpoints of the metadata.
-const VALUES: [&str; 10] =
+const COMMON_VALUES: [&str; 10] =
     ["address", "host", "place", "issuer", "issuer_host", "discovery", "id", "secret", "ca", "random"];
 /// Values derived from the app's address. The dot keeps them apart from the names of roles and parameters.
-const OF_ADDRESS: [&str; 2] = ["address.scheme", "address.is_https"];
-/// Endpoints that the metadata name.
+const ADDRESS_VALUES: [&str; 2] = ["address.scheme", "address.is_https"];
+/// The endpoints from the discovery document that recipes can use as placeholders.
 const ENDPOINTS: [&str; 8] = [
     "authorization_endpoint",
     "token_endpoint",
@@ -28,16 +28,16 @@ const ENDPOINTS: [&str; 8] = [
     "device_authorization_endpoint",
 ];
 
-/// Something wrong in a recipe.
+/// An error in a recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
-    /// The line, from 1 on.
+pub struct RecipeError {
+    /// The line number, starting at 1.
     pub line: usize,
     /// A description of the mistake, or of the correct form.
     pub problem: String,
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for RecipeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.line, self.problem)
     }
@@ -47,32 +47,33 @@ impl fmt::Display for Mistake {
 ///
 /// # Errors
 /// All mistakes in the recipe.
-pub fn read(text: &str) -> Result<Recipe, Vec<Mistake>> {
-    saved::check_toml(text, suspect).map_err(|(at, problem)| vec![Mistake { line: line_at(text, at), problem }])?;
+pub fn read(text: &str) -> Result<Recipe, Vec<RecipeError>> {
+    text_files::check_toml(text, suspect)
+        .map_err(|(at, problem)| vec![RecipeError { line: line_at(text, at), problem }])?;
     let recipe: Recipe = toml::from_str(text).map_err(|problem| {
         let at = problem.span().map_or(0, |span| span.start).min(text.len());
-        vec![Mistake { line: line_at(text, at), problem: problem.message().to_owned() }]
+        vec![RecipeError { line: line_at(text, at), problem: problem.message().to_owned() }]
     })?;
-    let mut mistakes = Mistakes { text, all: Vec::new() };
-    mistakes.of_names(&recipe);
-    mistakes.of_roles(&recipe);
-    mistakes.of_clients(&recipe);
-    mistakes.of_settings(&recipe);
-    mistakes.of_values(&recipe);
-    match mistakes.all.is_empty() {
+    let mut validator = RecipeValidator { text, errors: Vec::new() };
+    validator.check_names(&recipe);
+    validator.check_roles(&recipe);
+    validator.check_clients(&recipe);
+    validator.check_settings(&recipe);
+    validator.check_placeholders(&recipe);
+    match validator.errors.is_empty() {
         true => Ok(recipe.with_demotion_note()),
-        false => Err(mistakes.all),
+        false => Err(validator.errors),
     }
 }
 
 /// Looks for unintended characters in the strings that are registered or copied into an app's settings.
-fn suspect(keys: &[&str], value: &str, source: &str) -> Option<Suspect> {
+fn suspect(keys: &[&str], value: &str, source: &str) -> Option<SuspiciousChar> {
     match keys {
         ["client", .., "client_name"] => None,
         ["client", ..] | ["start" | "needs" | "guide"] | ["role", "name" | "group"] => {
-            Suspect::in_identifier(value, source)
+            SuspiciousChar::in_identifier(value, source)
         }
-        ["setting", "text" | "fields"] | ["ask", _, "default"] => Suspect::hidden(value, source),
+        ["setting", "text" | "fields"] | ["ask", _, "default"] => SuspiciousChar::hidden(value, source),
         _ => None,
     }
 }
@@ -81,76 +82,79 @@ fn line_at(text: &str, at: usize) -> usize {
     text.as_bytes()[..at].iter().filter(|byte| **byte == b'\n').count() + 1
 }
 
-struct Mistakes<'a> {
+struct RecipeValidator<'a> {
     text: &'a str,
-    all: Vec<Mistake>,
+    errors: Vec<RecipeError>,
 }
 
-impl Mistakes<'_> {
+impl RecipeValidator<'_> {
     /// Records a mistake at the first occurrence of the text `at` in the recipe.
-    fn note(&mut self, at: &str, problem: impl Into<String>) {
+    fn report(&mut self, at: &str, problem: impl Into<String>) {
         let line = line_at(self.text, self.text.find(at).unwrap_or_default());
-        self.all.push(Mistake { line, problem: problem.into() });
+        self.errors.push(RecipeError { line, problem: problem.into() });
     }
 
     /// Checks the names of roles and parameters. They are typed as name=value beside a client's fields, so the names
     /// must not clash.
-    fn of_names(&mut self, recipe: &Recipe) {
+    fn check_names(&mut self, recipe: &Recipe) {
         let roles = recipe.role.iter().map(|role| &role.name);
         let mut seen = BTreeSet::new();
         for name in roles.chain(recipe.ask.keys()) {
             // A name is a client field unless parsing a client with it fails with "unknown field".
             let is_field = |name: &str| {
-                let wrong = new_client(&json!({ "client_name": "x", name: {} }));
-                !wrong.is_err_and(|wrong| wrong.problem.contains("unknown field"))
+                let error = new_client(&json!({ "client_name": "x", name: {} }));
+                !error.is_err_and(|error| error.problem.contains("unknown field"))
             };
             let is_taken = |name: &str| {
-                VALUES.contains(&name) || ["recipe", "client_id", "client_secret"].contains(&name) || is_field(name)
+                COMMON_VALUES.contains(&name)
+                    || ["recipe", "client_id", "client_secret"].contains(&name)
+                    || is_field(name)
             };
             if !name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_') {
-                self.note(name, format!("{name:?}: names may contain only lowercase letters, digits and _"));
+                self.report(name, format!("{name:?}: names may contain only lowercase letters, digits and _"));
             } else if is_taken(name) {
-                self.note(name, format!("{name} is a reserved name; choose another"));
+                self.report(name, format!("{name} is a reserved name; choose another"));
             } else if !seen.insert(name) {
-                self.note(name, format!("{name} is defined more than once"));
+                self.report(name, format!("{name} is defined more than once"));
             }
         }
     }
 
-    fn of_roles(&mut self, recipe: &Recipe) {
+    fn check_roles(&mut self, recipe: &Recipe) {
         if recipe.role.is_empty() && recipe.members_only {
-            self.note("members_only", "members_only requires at least one [[role]]");
+            self.report("members_only", "members_only requires at least one [[role]]");
         }
         if recipe.role.is_empty() && recipe.demotion.is_some() {
-            self.note("demotion", "demotion requires at least one [[role]]");
+            self.report("demotion", "demotion requires at least one [[role]]");
         }
         if recipe.demotion == Some(Demotion::Manual) && recipe.demotion_note.is_empty() {
-            self.note("demotion", "manual demotion requires a demotion_note that explains how to remove a role");
+            self.report("demotion", "manual demotion requires a demotion_note that explains how to remove a role");
         }
     }
 
-    fn of_clients(&mut self, recipe: &Recipe) {
+    fn check_clients(&mut self, recipe: &Recipe) {
         let mut suffixes = BTreeSet::new();
-        for (place, client) in recipe.client.iter().enumerate() {
-            if (place == 0) != client.suffix.is_empty() || !suffixes.insert(&client.suffix) {
-                let right = "the first client must have no suffix, and every other client must have a unique suffix";
-                self.note(&format!("{:?}", client.suffix), right);
+        for (index, client) in recipe.client.iter().enumerate() {
+            if (index == 0) != client.suffix.is_empty() || !suffixes.insert(&client.suffix) {
+                let message =
+                    "the first client must have no suffix, and every other client must have a unique suffix";
+                self.report(&format!("{:?}", client.suffix), message);
             }
             let mut profile = Value::Object(client.profile.clone());
             profile["client_name"] = json!("x");
-            if let Err(wrong) = new_client(&profile) {
-                self.note(wrong.field.split(['[', '.']).next().unwrap_or_default(), wrong.to_string());
+            if let Err(error) = new_client(&profile) {
+                self.report(error.field.split(['[', '.']).next().unwrap_or_default(), error.to_string());
             }
         }
         if recipe.client.is_empty() {
-            self.note("", "at least one [[client]] is required");
+            self.report("", "at least one [[client]] is required");
         }
     }
 
-    fn of_settings(&mut self, recipe: &Recipe) {
+    fn check_settings(&mut self, recipe: &Recipe) {
         for setting in &recipe.setting {
             if setting.text.is_empty() == setting.fields.is_empty() {
-                self.note(
+                self.report(
                     &format!("where = {:?}", setting.place),
                     "a setting must have either text or fields, but not both",
                 );
@@ -159,15 +163,16 @@ impl Mistakes<'_> {
     }
 
     /// Checks that each placeholder between `<<` and `>>` names a known value.
-    fn of_values(&mut self, recipe: &Recipe) {
-        let mut known: BTreeSet<String> = VALUES.iter().chain(&ENDPOINTS).map(|name| (*name).to_owned()).collect();
+    fn check_placeholders(&mut self, recipe: &Recipe) {
+        let mut known: BTreeSet<String> =
+            COMMON_VALUES.iter().chain(&ENDPOINTS).map(|name| (*name).to_owned()).collect();
         known.extend(recipe.role.iter().map(|role| role.name.clone()));
         known.extend(recipe.ask.keys().cloned());
         if recipe.addresses == Addresses::None {
             known.remove("address");
             known.remove("host");
         } else {
-            known.extend(OF_ADDRESS.map(str::to_owned));
+            known.extend(ADDRESS_VALUES.map(str::to_owned));
         }
         for client in &recipe.client {
             let suffix = Some(&client.suffix).filter(|suffix| !suffix.is_empty());
@@ -182,11 +187,11 @@ impl Mistakes<'_> {
         let lines = self.text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with('#'));
         for (at, line) in lines {
             let mut rest = line;
-            while let Some((_, name, after)) = next(rest) {
+            while let Some((_, name, after)) = next_placeholder(rest) {
                 if !known.contains(name) {
                     let names = known.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
                     let problem = format!("unknown placeholder <<{name}>>; available placeholders: {names}");
-                    self.all.push(Mistake { line: at + 1, problem });
+                    self.errors.push(RecipeError { line: at + 1, problem });
                 }
                 rest = after;
             }

@@ -50,7 +50,7 @@ fn label(demotion: Demotion) -> &'static str {
 }
 
 /// What the app requires of its users.
-fn facts(recipe: &Recipe) -> impl Iterator<Item = String> {
+fn requirements(recipe: &Recipe) -> impl Iterator<Item = String> {
     let claims: Vec<String> = recipe.needs.iter().map(|claim| format!("`{claim}`")).collect();
     let uses_saml = recipe.client.iter().any(|client| client.profile.contains_key("saml_attributes"));
     let facts = [
@@ -71,12 +71,12 @@ fn section(name: &str, recipe: &Recipe) -> String {
         true => format!("Each member of the `{}` group {}.", role.group, role.about),
         false => format!("`{}={}`: each member of this group {}.", role.name, role.group, role.about),
     });
-    let asked = recipe.ask.iter().map(|(name, ask)| match &ask.default {
-        Some(default) => format!("`{name}={default}`: {}.", ask.about),
-        None => format!("`{name}=…` (required): {}.", ask.about),
+    let parameters = recipe.ask.iter().map(|(name, parameter)| match &parameter.default {
+        Some(default) => format!("`{name}={default}`: {}.", parameter.about),
+        None => format!("`{name}=…` (required): {}.", parameter.about),
     });
-    let notes = recipe.notes(&recipe.usual());
-    let lines = roles.chain(asked).chain(notes).chain(facts(recipe)).map(|line| format!("* {line}\n"));
+    let notes = recipe.notes(&recipe.default_values());
+    let lines = roles.chain(parameters).chain(notes).chain(requirements(recipe)).map(|line| format!("* {line}\n"));
     let guides: Vec<String> = recipe.guide.iter().map(|guide| format!("<{guide}>")).collect();
     format!(
         "\n## {}\n\n```sh\nsymbolon app add {name}{addresses}{}\n```\n\n{}* Documentation: {} (accessed {})\n",

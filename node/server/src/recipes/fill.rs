@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::quote::{Syntax, Within};
-use super::{Recipe, RecipeSetting, When};
+use super::quote::{QuoteContext, Syntax};
+use super::{Recipe, RecipeSetting, SettingCondition};
 
 /// The configuration method that renders environment variables as lines of a Compose file.
 const COMPOSE: &str = "compose";
@@ -15,7 +15,7 @@ const ENV: &str = "env";
 const ENVIRONMENT: &str = "environment:\n";
 
 #[derive(Clone, Debug, Default)]
-pub struct Filling {
+pub struct RenderContext {
     /// The values of the placeholders between `<<` and `>>`, by name.
     pub values: BTreeMap<String, String>,
     /// The chosen method of configuring the app. The default is the recipe's first method.
@@ -26,7 +26,7 @@ pub struct Filling {
     pub has_private_ca: bool,
 }
 
-/// A setting, ready to be put into the app.
+/// A rendered setting, ready to be entered in the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FilledSetting {
     /// The file, page or shell in which the setting is entered.
@@ -37,10 +37,10 @@ pub struct FilledSetting {
     pub fields: Vec<(String, String)>,
 }
 
-impl Filling {
+impl RenderContext {
     fn value(&self, name: &str) -> Option<String> {
         match self.draw.filter(|_| name == "random") {
-            Some(draw) => Some(draw()),
+            Some(generate) => Some(generate()),
             None => self.values.get(name).cloned(),
         }
     }
@@ -51,56 +51,59 @@ impl Recipe {
     pub fn ways(&self) -> Vec<&str> {
         let mut seen = BTreeSet::new();
         let named = self.setting.iter().filter_map(|setting| setting.way.as_deref());
-        let mut ways: Vec<&str> = named.filter(|way| seen.insert(*way)).collect();
+        let mut methods: Vec<&str> = named.filter(|method| seen.insert(*method)).collect();
         if self.setting.iter().any(|setting| setting.syntax == Syntax::Env) {
-            ways.push(COMPOSE);
+            methods.push(COMPOSE);
         }
-        ways
+        methods
     }
 
     /// The default configuration method; `None` if the recipe has only one, unnamed method.
     pub fn usual_way(&self) -> Option<&str> {
-        self.ways().into_iter().find(|way| *way != COMPOSE)
+        self.ways().into_iter().find(|method| *method != COMPOSE)
     }
 
-    /// Whether `way` is `env` in a recipe whose unnamed default method is already environment variables.
-    fn is_usual(&self, way: &str) -> bool {
-        let ways = self.ways();
-        way == ENV && !ways.contains(&ENV) && ways.contains(&COMPOSE)
+    /// Whether `method` is `env` in a recipe whose unnamed default method is already environment variables.
+    fn is_implicit_env(&self, method: &str) -> bool {
+        let methods = self.ways();
+        method == ENV && !methods.contains(&ENV) && methods.contains(&COMPOSE)
     }
 
     /// Checks that the recipe offers the chosen configuration method.
     ///
     /// # Errors
     /// A message that lists the available methods.
-    pub fn check_way(&self, way: Option<&str>) -> Result<(), String> {
-        let ways = self.ways();
-        let Some(way) = way.filter(|way| !ways.contains(way) && !self.is_usual(way)) else { return Ok(()) };
-        let known = if ways.is_empty() { "only the default".to_owned() } else { ways.join(", ") };
-        Err(format!("settings for {} are not available as {way}; available formats: {known}", self.title))
+    pub fn check_way(&self, method: Option<&str>) -> Result<(), String> {
+        let methods = self.ways();
+        let Some(method) = method.filter(|method| !methods.contains(method) && !self.is_implicit_env(method)) else {
+            return Ok(());
+        };
+        let known = if methods.is_empty() { "only the default".to_owned() } else { methods.join(", ") };
+        Err(format!("settings for {} are not available as {method}; available formats: {known}", self.title))
     }
 
     /// The settings of the app.
     ///
     /// # Errors
     /// The recipe has no such configuration method, or a placeholder has no value.
-    pub fn settings(&self, filling: &Filling) -> Result<Vec<FilledSetting>, String> {
-        self.check_way(filling.way.as_deref())?;
-        let chosen = match filling.way.as_deref() {
+    pub fn settings(&self, context: &RenderContext) -> Result<Vec<FilledSetting>, String> {
+        self.check_way(context.way.as_deref())?;
+        let chosen = match context.way.as_deref() {
             Some(COMPOSE) => {
-                let of_environment = self.setting.iter().find(|setting| setting.syntax == Syntax::Env);
-                of_environment.and_then(|setting| setting.way.as_deref())
+                let env_setting = self.setting.iter().find(|setting| setting.syntax == Syntax::Env);
+                env_setting.and_then(|setting| setting.way.as_deref())
             }
-            Some(way) if !self.is_usual(way) => Some(way),
+            Some(method) if !self.is_implicit_env(method) => Some(method),
             Some(_) | None => self.usual_way(),
         };
         let is_needed = |setting: &&RecipeSetting| {
             (setting.way.is_none() || setting.way.as_deref() == chosen)
-                && (setting.when == When::Always || filling.has_private_ca)
+                && (setting.when == SettingCondition::Always || context.has_private_ca)
         };
-        let is_compose = filling.way.as_deref() == Some(COMPOSE);
+        let is_compose = context.way.as_deref() == Some(COMPOSE);
         let needed = self.setting.iter().filter(is_needed);
-        let mut all = needed.map(|setting| filled(setting, filling, is_compose)).collect::<Result<Vec<_>, _>>()?;
+        let mut all =
+            needed.map(|setting| render_setting(setting, context, is_compose)).collect::<Result<Vec<_>, _>>()?;
         // A Compose service has only one `environment` key, to which further lines are added.
         for further in all.iter_mut().filter(|filled| filled.text.starts_with(ENVIRONMENT)).skip(1) {
             further.text.drain(..ENVIRONMENT.len());
@@ -112,7 +115,7 @@ impl Recipe {
 impl Recipe {
     /// The app's URL that starts a sign-in; `None` if a link cannot start one.
     pub fn start_at(&self, address: &str, values: &BTreeMap<String, String>) -> Option<String> {
-        let path = replaced(&self.start, |name| values.get(name).cloned(), |_, value| value.to_owned()).ok()?;
+        let path = substitute(&self.start, |name| values.get(name).cloned(), |_, value| value.to_owned()).ok()?;
         (!path.is_empty() && !address.is_empty()).then(|| format!("{address}{path}"))
     }
 
@@ -123,7 +126,7 @@ impl Recipe {
         let all = all.filter(|note| !note.is_empty());
         // A placeholder without a value is left as the recipe writes it.
         let value_of = |name: &str| values.get(name).cloned();
-        all.map(|note| replaced(note, value_of, |_, value| value.to_owned()).unwrap_or_else(|_| note.clone()))
+        all.map(|note| substitute(note, value_of, |_, value| value.to_owned()).unwrap_or_else(|_| note.clone()))
             .collect()
     }
 }
@@ -137,7 +140,7 @@ pub fn registrations(
     addresses: &[String],
     values: &BTreeMap<String, String>,
 ) -> Result<Vec<(String, Map<String, Value>)>, String> {
-    let plain = |text: &str| replaced(text, |name| values.get(name).cloned(), |_, value| value.to_owned());
+    let plain = |text: &str| substitute(text, |name| values.get(name).cloned(), |_, value| value.to_owned());
     let first = addresses.first().map_or("", String::as_str);
     let is_path = |text: &str| text.is_empty() || text.starts_with('/');
     let filled = |(name, value): (&String, &Value)| {
@@ -170,11 +173,15 @@ pub fn registrations(
         .collect()
 }
 
-fn filled(setting: &RecipeSetting, filling: &Filling, as_compose: bool) -> Result<FilledSetting, String> {
+fn render_setting(
+    setting: &RecipeSetting,
+    context: &RenderContext,
+    as_compose: bool,
+) -> Result<FilledSetting, String> {
     let RecipeSetting { place, syntax, inner, text, fields, .. } = setting;
-    let value_of = |name: &str| filling.value(name);
-    let plain = |text: &str| replaced(text, value_of, |_, value| value.to_owned());
-    let write = |line: &str, value: &str| written(*syntax, *inner, line, value);
+    let value_of = |name: &str| context.value(name);
+    let plain = |text: &str| substitute(text, value_of, |_, value| value.to_owned());
+    let write = |line: &str, value: &str| quote_value(*syntax, *inner, line, value);
     let fields =
         fields.iter().map(|(label, value)| Ok((label.clone(), plain(value)?))).collect::<Result<_, String>>()?;
     let place = plain(place)?;
@@ -183,8 +190,8 @@ fn filled(setting: &RecipeSetting, filling: &Filling, as_compose: bool) -> Resul
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             let Some((name, value)) = line.split_once('=') else { continue };
             // Leave out the quoting of an environment file, but keep that of the syntax inside the value.
-            let value = replaced(value, value_of, |line, value| match Within::after(line) {
-                Within::Nothing => value.to_owned(),
+            let value = substitute(value, value_of, |line, value| match QuoteContext::after(line) {
+                QuoteContext::Nothing => value.to_owned(),
                 within => inner.unwrap_or(Syntax::Env).quote(value, within),
             })?;
             lines.push(format!("  {name}: {}", Value::from(value.replace('$', "$$"))));
@@ -196,12 +203,12 @@ fn filled(setting: &RecipeSetting, filling: &Filling, as_compose: bool) -> Resul
             fields,
         });
     }
-    Ok(FilledSetting { place, syntax: *syntax, text: replaced(text, value_of, write)?, fields })
+    Ok(FilledSetting { place, syntax: *syntax, text: substitute(text, value_of, write)?, fields })
 }
 
 /// Quotes a value for insertion after `line`, the text of the line so far.
-fn written(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> String {
-    let within = Within::after(line);
+fn quote_value(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> String {
+    let within = QuoteContext::after(line);
     // A certificate has several lines, and each is indented like the first.
     if value.contains('\n') {
         let indent: String = line.chars().take_while(|char| char.is_whitespace()).collect();
@@ -210,7 +217,7 @@ fn written(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> St
     match inner {
         None => syntax.quote(value, within),
         Some(inner) => {
-            let value = inner.quote(value, Within::Double);
+            let value = inner.quote(value, QuoteContext::Double);
             if matches!(syntax, Syntax::Env | Syntax::Ini | Syntax::Text) {
                 value
             } else {
@@ -221,7 +228,7 @@ fn written(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> St
 }
 
 /// Replaces each placeholder between `<<` and `>>` with its value. `write` formats the value, given the line so far.
-fn replaced(
+fn substitute(
     text: &str,
     value_of: impl Fn(&str) -> Option<String>,
     write: impl Fn(&str, &str) -> String,
@@ -230,7 +237,7 @@ fn replaced(
     let mut rest = text;
     // The line without the inserted values: a value must not open or close quotes.
     let mut line = String::new();
-    while let Some((before, name, after)) = next(rest) {
+    while let Some((before, name, after)) = next_placeholder(rest) {
         match before.rsplit_once('\n') {
             Some((_, last)) => line = last.to_owned(),
             None => line.push_str(before),
@@ -248,10 +255,10 @@ fn replaced(
 }
 
 /// The next placeholder name between `<<` and `>>`, with the text before and after it.
-pub(super) fn next(text: &str) -> Option<(&str, &str, &str)> {
+pub(super) fn next_placeholder(text: &str) -> Option<(&str, &str, &str)> {
     let is_name = |name: &str| {
-        let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
-        !name.is_empty() && name.bytes().all(is_of_name)
+        let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
+        !name.is_empty() && name.bytes().all(is_name_byte)
     };
     let mut from = 0;
     while let Some(at) = text[from..].find("<<").map(|at| from + at) {

@@ -1,14 +1,14 @@
-//! Recipes: what an app needs of this server, and the app's own settings that go with it, as data. The files are in
-//! `node/server/recipes/`, one for each app; the code is not specific to any app.
+//! Recipes describe how to connect a known app: the clients to register, and the settings to enter in the app. Each
+//! is a file in `node/server/recipes/`; the code is not specific to any app.
 
 mod check;
+pub mod connect;
 pub mod docs;
 mod fill;
 pub mod protocols;
 pub mod quote;
 pub mod roles;
 pub mod values;
-pub mod wanted;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -18,10 +18,10 @@ use serde_json::{Map, Value};
 
 use crate::i18n::Texts;
 
-pub use check::{Mistake, read};
-pub use fill::{FilledSetting, Filling, registrations};
+pub use check::{RecipeError, read};
+pub use connect::Values;
+pub use fill::{FilledSetting, RenderContext, registrations};
 pub use roles::Demotion;
-pub use wanted::Values;
 
 /// The recipes of this build, by name.
 const ALL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
@@ -33,13 +33,13 @@ pub const EMAIL_VERIFIED: &str = "email_verified";
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recipe {
-    /// What people call the app.
+    /// The app's display name.
     pub title: String,
     /// The purpose of the app, in a few words.
     pub about: String,
-    /// The guides by the app's makers on which the recipe is based.
+    /// The URLs of the vendor documentation on which the recipe is based.
     pub guide: Vec<String>,
-    /// When they were read.
+    /// The date on which that documentation was accessed.
     pub read: toml::value::Datetime,
     /// The version of the app's source code with which the recipe was compared; empty if there was none.
     #[serde(default)]
@@ -50,7 +50,7 @@ pub struct Recipe {
     /// The path in the app that starts a sign-in. Empty if a link cannot start one.
     #[serde(default)]
     pub start: String,
-    /// Claims without which the app refuses people.
+    /// The claims without which the app rejects a user.
     #[serde(default)]
     pub needs: Vec<String>,
     /// Whether the app admits users with an unverified email address, but does not store it or link accounts by it.
@@ -68,7 +68,7 @@ pub struct Recipe {
     /// A note on what happens to the app's existing accounts.
     #[serde(default)]
     pub accounts: String,
-    /// How people sign in to the app when this server cannot be reached.
+    /// How users sign in to the app when this server is unreachable.
     #[serde(default)]
     pub fallback: String,
     /// The known limitations of the app, and their workarounds.
@@ -82,7 +82,7 @@ pub struct Recipe {
     pub ask: BTreeMap<String, RecipeParameter>,
     /// The clients to register: one, or several with id suffixes.
     pub client: Vec<RecipeClient>,
-    /// The roles that people can have in the app.
+    /// The roles that users can have in the app.
     #[serde(default)]
     pub role: Vec<Role>,
     /// The settings to enter in the app.
@@ -95,10 +95,10 @@ pub struct Recipe {
 pub enum Addresses {
     /// The app has no address, for example because it is a command-line tool.
     None,
-    /// People open it at one.
+    /// The app has exactly one address.
     #[default]
     One,
-    /// At least one.
+    /// The app has one or more addresses.
     Several,
 }
 
@@ -109,7 +109,7 @@ pub struct RecipeParameter {
     pub about: String,
     /// The parameter's default. A parameter without a default is required.
     pub default: Option<String>,
-    /// An example value of the parameter, for commands that are shown to people.
+    /// An example value, for commands in documentation and messages.
     #[serde(default)]
     pub example: Option<String>,
 }
@@ -125,7 +125,7 @@ pub struct RecipeClient {
     pub profile: Map<String, Value>,
 }
 
-/// A role that people can have in the app.
+/// A role that users can have in the app.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Role {
@@ -133,7 +133,7 @@ pub struct Role {
     pub name: String,
     /// The group whose members have the role, unless another group is chosen.
     pub group: String,
-    /// What they may do.
+    /// What users with the role may do.
     pub about: String,
     /// Whether the app recognises the role only by this exact group name.
     #[serde(default)]
@@ -147,9 +147,9 @@ pub struct Role {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecipeSetting {
-    /// Only then it is needed.
+    /// The condition under which the setting is needed.
     #[serde(default)]
-    pub when: When,
+    pub when: SettingCondition,
     /// The configuration method to which the setting belongs. One method is enough; settings without a method are
     /// always needed.
     pub way: Option<String>,
@@ -171,7 +171,7 @@ pub struct RecipeSetting {
 /// When a setting is needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum When {
+pub enum SettingCondition {
     #[default]
     Always,
     /// The setting applies if this server's certificate comes from a CA that apps do not trust by default.
@@ -191,27 +191,28 @@ impl Addresses {
 
 impl Recipe {
     /// The default values of the recipe's parameters and roles.
-    pub fn usual(&self) -> BTreeMap<String, String> {
-        let asked = self.ask.iter().filter_map(|(name, ask)| Some((name.clone(), ask.default.clone()?)));
-        asked.chain(self.role.iter().map(|role| (role.name.clone(), role.group.clone()))).collect()
+    pub fn default_values(&self) -> BTreeMap<String, String> {
+        let defaults =
+            self.ask.iter().filter_map(|(name, parameter)| Some((name.clone(), parameter.default.clone()?)));
+        defaults.chain(self.role.iter().map(|role| (role.name.clone(), role.group.clone()))).collect()
     }
 
     /// A copy of the recipe with its descriptions translated into the language of `text`.
-    pub(crate) fn in_words_of(&self, text: &Texts) -> Recipe {
+    pub(crate) fn localized(&self, text: &Texts) -> Recipe {
         let mut recipe = self.clone();
-        let said = [&mut recipe.about, &mut recipe.accounts, &mut recipe.fallback].into_iter();
-        let said = said.chain(&mut recipe.limits).chain([&mut recipe.demotion_note]);
-        let said = said.chain(recipe.ask.values_mut().map(|ask| &mut ask.about));
-        let said = said.chain(recipe.role.iter_mut().map(|role| &mut role.about));
-        let said = said.chain(recipe.setting.iter_mut().map(|setting| &mut setting.place));
-        said.for_each(|sentence| *sentence = text.say(sentence).into_owned());
+        let sentences = [&mut recipe.about, &mut recipe.accounts, &mut recipe.fallback].into_iter();
+        let sentences = sentences.chain(&mut recipe.limits).chain([&mut recipe.demotion_note]);
+        let sentences = sentences.chain(recipe.ask.values_mut().map(|parameter| &mut parameter.about));
+        let sentences = sentences.chain(recipe.role.iter_mut().map(|role| &mut role.about));
+        let sentences = sentences.chain(recipe.setting.iter_mut().map(|setting| &mut setting.place));
+        sentences.for_each(|sentence| *sentence = text.say(sentence).into_owned());
         recipe
     }
 
     /// The recipe's required parameters, as example arguments to append to a command.
     pub fn required(&self) -> String {
-        let required = self.ask.iter().filter(|(_, ask)| ask.default.is_none());
-        required.map(|(name, ask)| format!(" {name}={}", ask.example.as_deref().unwrap_or("…"))).collect()
+        let required = self.ask.iter().filter(|(_, parameter)| parameter.default.is_none());
+        required.map(|(name, parameter)| format!(" {name}={}", parameter.example.as_deref().unwrap_or("…"))).collect()
     }
 }
 
@@ -224,14 +225,14 @@ pub fn lacks_claim(profile: &Value, claim: &str) -> bool {
 }
 
 /// The recipes of this build, read once.
-static KNOWN: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
+static BUILT_IN: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
     let read = |text| read(text).expect("a test reads each recipe");
     ALL.iter().map(|(name, text)| (*name, read(text))).collect()
 });
 
 /// All recipes, by name.
 pub fn all() -> impl Iterator<Item = (&'static str, Recipe)> {
-    KNOWN.iter().map(|(name, recipe)| (*name, recipe.clone()))
+    BUILT_IN.iter().map(|(name, recipe)| (*name, recipe.clone()))
 }
 
 pub fn find(name: &str) -> Option<Recipe> {
@@ -240,16 +241,20 @@ pub fn find(name: &str) -> Option<Recipe> {
 
 /// Borrows the built-in recipe of this name, which saves copies on pages that use many recipes.
 pub fn known(name: &str) -> Option<&'static Recipe> {
-    KNOWN.get(name)
+    BUILT_IN.get(name)
 }
 
 /// Borrows all built-in recipes, keyed by name.
 pub fn all_known() -> &'static BTreeMap<&'static str, Recipe> {
-    &KNOWN
+    &BUILT_IN
 }
 
 /// The name of a recipe that is similar to `name`.
 pub fn nearest(name: &str) -> Option<&'static str> {
-    let likeness = ALL.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
-    likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= 0.85).map(|(_, known)| known)
+    let scores = ALL.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
+    scores.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(score, _)| *score >= 0.85).map(|(_, known)| known)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{RecipeError as Mistake, RenderContext as Filling, SettingCondition as When, connect as wanted};

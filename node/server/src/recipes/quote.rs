@@ -6,7 +6,7 @@ use serde_json::Value;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Syntax {
-    /// Lines that nothing interprets.
+    /// Plain text, which needs no quoting.
     #[default]
     Text,
     /// Environment variables, as containers and systemd units read them.
@@ -31,25 +31,25 @@ pub enum Syntax {
 
 /// The kind of quotes that are open where a value is inserted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Within {
+pub enum QuoteContext {
     Nothing,
     Single,
     Double,
 }
 
-impl Within {
+impl QuoteContext {
     /// The kind of quotes that are still open at the end of this partial line.
-    pub fn after(line: &str) -> Within {
-        let (mut within, mut is_escaped) = (Within::Nothing, false);
+    pub fn after(line: &str) -> QuoteContext {
+        let (mut within, mut is_escaped) = (QuoteContext::Nothing, false);
         for char in line.chars() {
             within = match (within, char) {
                 (_, _) if is_escaped => within,
-                (Within::Nothing, '\'') => Within::Single,
-                (Within::Nothing, '"') => Within::Double,
-                (Within::Single, '\'') | (Within::Double, '"') => Within::Nothing,
+                (QuoteContext::Nothing, '\'') => QuoteContext::Single,
+                (QuoteContext::Nothing, '"') => QuoteContext::Double,
+                (QuoteContext::Single, '\'') | (QuoteContext::Double, '"') => QuoteContext::Nothing,
                 _ => within,
             };
-            is_escaped = char == '\\' && !is_escaped && within != Within::Single;
+            is_escaped = char == '\\' && !is_escaped && within != QuoteContext::Single;
         }
         within
     }
@@ -69,60 +69,60 @@ impl Syntax {
     }
 
     /// Quotes or escapes a value for a position at which the quotes `within` are open.
-    pub fn quote(self, value: &str, within: Within) -> String {
+    pub fn quote(self, value: &str, within: QuoteContext) -> String {
         match within {
-            Within::Nothing => self.bare(value),
-            Within::Single => self.in_single(value),
-            Within::Double => self.in_double(value),
+            QuoteContext::Nothing => self.quote_if_needed(value),
+            QuoteContext::Single => self.escape_single_quoted(value),
+            QuoteContext::Double => self.escape_double_quoted(value),
         }
     }
 
-    fn in_single(self, value: &str) -> String {
+    fn escape_single_quoted(self, value: &str) -> String {
         match self {
             Syntax::Sh => value.replace('\'', r"'\''"),
             Syntax::Yaml => value.replace('\'', "''"),
-            Syntax::Html => html(value),
+            Syntax::Html => escape_html(value),
             _ => value.replace('\\', r"\\").replace('\'', r"\'"),
         }
     }
 
-    fn in_double(self, value: &str) -> String {
+    fn escape_double_quoted(self, value: &str) -> String {
         let json = || {
             let quoted = Value::from(value).to_string();
             quoted[1..quoted.len() - 1].to_owned()
         };
-        let marked = |signs: &[char]| -> String {
-            let mark = |char| if signs.contains(&char) { format!("\\{char}") } else { char.to_string() };
-            value.chars().map(mark).collect()
+        let escaped = |special: &[char]| -> String {
+            let escape = |char| if special.contains(&char) { format!("\\{char}") } else { char.to_string() };
+            value.chars().map(escape).collect()
         };
         match self {
-            Syntax::Html => html(value),
-            Syntax::Sh => marked(&['\\', '"', '$', '`']),
+            Syntax::Html => escape_html(value),
+            Syntax::Sh => escaped(&['\\', '"', '$', '`']),
             // Recipes open double quotes in a variable only for a JSON string, in which `\$` would be invalid.
             Syntax::Env => json().replace('$', r"\u0024").replace('`', r"\u0060"),
-            Syntax::Php => marked(&['\\', '"', '$']),
-            Syntax::Ruby => marked(&['\\', '"', '#']),
+            Syntax::Php => escaped(&['\\', '"', '$']),
+            Syntax::Ruby => escaped(&['\\', '"', '#']),
             Syntax::Hcl => json().replace("${", "$${").replace("%{", "%%{"),
             _ => json(),
         }
     }
 
-    fn bare(self, value: &str) -> String {
+    fn quote_if_needed(self, value: &str) -> String {
         let is_plain = |more: &str| {
             let is_plain = |char: char| char.is_alphanumeric() || more.contains(char);
             !value.is_empty() && value.chars().all(is_plain)
         };
-        let quoted = || format!("\"{}\"", self.in_double(value));
+        let quoted = || format!("\"{}\"", self.escape_double_quoted(value));
         match self {
             Syntax::Text => value.to_owned(),
-            Syntax::Html => html(value),
+            Syntax::Html => escape_html(value),
             Syntax::Sh if is_plain("-._/:@%+=,") => value.to_owned(),
-            Syntax::Sh => format!("'{}'", self.in_single(value)),
-            Syntax::Yaml if is_plain("-._/:@+ ") && !means_more(value) => value.to_owned(),
+            Syntax::Sh => format!("'{}'", self.escape_single_quoted(value)),
+            Syntax::Yaml if is_plain("-._/:@+ ") && !needs_yaml_quotes(value) => value.to_owned(),
             // Inner spaces need no quotes in env and INI files, and some parsers would keep the quotes.
             Syntax::Env | Syntax::Ini if !value.contains(['#', ';', '"', '\'', '`', '\\', '$']) => value.to_owned(),
             Syntax::Env if !value.contains('\'') => format!("'{value}'"),
-            Syntax::Env => format!("\"{}\"", Syntax::Sh.in_double(value)),
+            Syntax::Env => format!("\"{}\"", Syntax::Sh.escape_double_quoted(value)),
             Syntax::Ini if !value.contains('`') => format!("`{value}`"),
             _ => quoted(),
         }
@@ -130,7 +130,7 @@ impl Syntax {
 }
 
 /// Whether YAML would parse the unquoted value as something other than a string.
-fn means_more(value: &str) -> bool {
+fn needs_yaml_quotes(value: &str) -> bool {
     let word = value.to_ascii_lowercase();
     ["true", "false", "yes", "no", "on", "off", "y", "n", "null"].contains(&word.as_str())
         || value.starts_with(['-', ':', '@', ' ', '+', '.'])
@@ -139,7 +139,11 @@ fn means_more(value: &str) -> bool {
         || value.contains(": ")
 }
 
-fn html(value: &str) -> String {
+fn escape_html(value: &str) -> String {
     let pairs = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&#39;")];
     pairs.iter().fold(value.to_owned(), |text, (char, name)| text.replace(*char, name))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::QuoteContext as Within;

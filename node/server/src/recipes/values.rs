@@ -5,16 +5,16 @@ use std::path::Path;
 use serde_json::{Value, json};
 use symbolon_core::uri;
 
-use super::wanted::of_suffix;
+use super::connect::id_and_prefix;
 use super::{FilledSetting, Recipe, Values};
 use crate::crypto::provider as crypto;
 
 /// The stand-in for a client secret, which is shown only once.
-pub const NO_SECRET: &str = "THE_SECRET";
+pub const SECRET_PLACEHOLDER: &str = "THE_SECRET";
 /// The stand-in for a random key that was generated when the app was added.
-pub const NO_RANDOM: &str = "THE_RANDOM_KEY";
+pub const RANDOM_KEY_PLACEHOLDER: &str = "THE_RANDOM_KEY";
 /// A file with more certificates than this is taken to be a bundle of public CAs.
-const FEW: usize = 5;
+const MAX_PRIVATE_CA_CERTS: usize = 5;
 
 /// The values that every recipe has. `metadata` is this server's discovery document. `place` is the server's display
 /// name, which defaults to its host.
@@ -43,9 +43,9 @@ pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> 
 }
 
 /// The certificates of a private CA in this file; `None` if the file is a bundle of public CAs.
-pub fn authority_in(path: &Path) -> Option<String> {
+pub fn read_private_ca(path: &Path) -> Option<String> {
     let text = std::fs::read_to_string(path).ok()?;
-    (1..=FEW).contains(&text.matches("-----BEGIN CERTIFICATE-----").count()).then_some(text)
+    (1..=MAX_PRIVATE_CA_CERTS).contains(&text.matches("-----BEGIN CERTIFICATE-----").count()).then_some(text)
 }
 
 /// Generates a random key, for apps that need a secret of their own.
@@ -54,43 +54,44 @@ pub fn random() -> String {
 }
 
 /// The values for an app that is already registered. Its secrets were shown only once, so stand-ins replace them.
-pub fn shown_once(recipe: &Recipe, id: &str) -> Values {
-    let mut values = Values::from([("random".to_owned(), NO_RANDOM.to_owned())]);
+pub fn redacted_values(recipe: &Recipe, id: &str) -> Values {
+    let mut values = Values::from([("random".to_owned(), RANDOM_KEY_PLACEHOLDER.to_owned())]);
     for client in &recipe.client {
-        let (id, dot) = of_suffix(id, &client.suffix);
+        let (id, dot) = id_and_prefix(id, &client.suffix);
         values.insert(format!("{dot}id"), id);
-        values.insert(format!("{dot}secret"), NO_SECRET.to_owned());
+        values.insert(format!("{dot}secret"), SECRET_PLACEHOLDER.to_owned());
     }
     values
 }
 
-/// Secrets that the settings leave out, by name. Nobody can show a secret again, so they are shown beside the settings.
-pub fn left_out<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'a String, &'a String)> {
-    let is_told = |secret: &str| {
+/// The secrets that appear in none of the settings, by name. They cannot be retrieved later, so they are shown
+/// separately.
+pub fn omitted_secrets<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'a String, &'a String)> {
+    let is_included = |secret: &str| {
         let in_fields = |filled: &FilledSetting| filled.fields.iter().any(|(_, value)| value.contains(secret));
         all.iter().any(|filled| filled.text.contains(secret) || in_fields(filled))
     };
-    values.iter().filter(|(name, secret)| name.ends_with("secret") && !is_told(secret)).collect()
+    values.iter().filter(|(name, secret)| name.ends_with("secret") && !is_included(secret)).collect()
 }
 
 /// Generic settings for an app without a recipe, derived from its registration.
-pub fn general(values: &Values, client: &Value) -> FilledSetting {
-    // A client that only uses client credentials never sends people here to sign in.
-    let is_for_people = client["grant_types"] != json!(["client_credentials"]);
+pub fn generic_settings(values: &Values, client: &Value) -> FilledSetting {
+    // A client that uses only client credentials never signs users in.
+    let signs_in_users = client["grant_types"] != json!(["client_credentials"]);
     let fields = [
         ("Issuer", "issuer", true),
         ("Discovery", "discovery", true),
         ("Client id", "id", true),
         ("Client secret", "secret", true),
-        ("Authorization", "authorization_endpoint", is_for_people),
+        ("Authorization", "authorization_endpoint", signs_in_users),
         ("Token", "token_endpoint", true),
-        ("User information", "userinfo_endpoint", is_for_people),
-        ("Signing out", "end_session_endpoint", is_for_people),
+        ("User information", "userinfo_endpoint", signs_in_users),
+        ("Signing out", "end_session_endpoint", signs_in_users),
     ];
     let fields = fields.into_iter().filter(|(.., is_needed)| *is_needed);
     let fields = fields.filter_map(|(label, name, _)| Some((label.to_owned(), values.get(name)?.clone())));
     let registered = client["scope"].as_str().filter(|scope| !scope.is_empty());
-    let scopes = registered.or(is_for_people.then_some("openid profile email groups"));
+    let scopes = registered.or(signs_in_users.then_some("openid profile email groups"));
     let fields = fields.chain(scopes.map(|scopes| ("Scopes".to_owned(), scopes.to_owned()))).collect();
     FilledSetting {
         place: "Settings to enter in the app".to_owned(),
@@ -99,3 +100,10 @@ pub fn general(values: &Values, client: &Value) -> FilledSetting {
         fields,
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    RANDOM_KEY_PLACEHOLDER as NO_RANDOM, SECRET_PLACEHOLDER as NO_SECRET, generic_settings as general,
+    omitted_secrets as left_out, read_private_ca as authority_in, redacted_values as shown_once,
+};

@@ -5,41 +5,41 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use symbolon_core::ask::{Attested, Call, Work, Worked};
 use symbolon_core::crypto::{Crypto, JwsAlgorithm};
 use symbolon_core::oauth::ProbeResponse;
+use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use tokio::sync::Semaphore;
 
 use crate::crypto::password;
 use crate::net::fetch::Fetcher;
-use crate::runtime::ports::{BlockingPool, Directory, Pending};
+use crate::runtime::ports::{BlockingPool, BoxFuture, Directory};
 
 /// The number of password checks that may wait for each one that can run. A check takes about 20 ms.
-const WAITING_PER_PLACE: usize = 32;
+const QUEUED_PER_SLOT: usize = 32;
 
 /// A pool with a limited number of threads.
-pub struct Threads {
-    places: Arc<Semaphore>,
-    inside: Arc<AtomicUsize>,
-    max_inside: usize,
+pub struct WorkerPool {
+    slots: Arc<Semaphore>,
+    pending: Arc<AtomicUsize>,
+    max_pending: usize,
     crypto: Crypto,
     fetcher: Arc<Fetcher>,
     directory: Option<Arc<dyn Directory>>,
 }
 
-impl Threads {
-    /// A pool that hashes up to `places` passwords at a time. Requests to other servers go through `fetcher`, and questions about people to
-    /// `directory`.
+impl WorkerPool {
+    /// Creates a pool that hashes up to `slots` passwords at a time. HTTP requests go through `fetcher`, and user
+    /// lookups go to `directory`.
     pub fn new(
-        places: usize,
+        slots: usize,
         crypto: Crypto,
         fetcher: Arc<Fetcher>,
         directory: Option<Arc<dyn Directory>>,
-    ) -> Threads {
-        Threads {
-            places: Arc::new(Semaphore::new(places)),
-            inside: Arc::default(),
-            max_inside: places.saturating_mul(1 + WAITING_PER_PLACE),
+    ) -> WorkerPool {
+        WorkerPool {
+            slots: Arc::new(Semaphore::new(slots)),
+            pending: Arc::default(),
+            max_pending: slots.saturating_mul(1 + QUEUED_PER_SLOT),
             crypto,
             fetcher,
             directory,
@@ -56,18 +56,18 @@ impl Drop for JobGuard {
     }
 }
 
-impl BlockingPool for Threads {
-    fn probe(&self, call: Call) -> Pending<ProbeResponse> {
+impl BlockingPool for WorkerPool {
+    fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         let fetcher = self.fetcher.clone();
         Box::pin(async move { fetcher.probe(call).await })
     }
 
-    fn work(&self, work: Work) -> Pending<Option<Worked>> {
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         if let Work::Tell { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move {
-                let heard = fetcher.send_logout_token_for(source, &address, &signer.sign(text)).await;
-                Some(Worked::Told { app, heard })
+                let delivered = fetcher.send_logout_token_for(source, &address, &signer.sign(text)).await;
+                Some(WorkResult::Told { app, heard: delivered })
             });
         }
         if let Work::Call(call) = work {
@@ -81,49 +81,53 @@ impl BlockingPool for Threads {
         if let Work::GenerateRsaKey = work {
             return Box::pin(generate_rsa_key(self.crypto.clone()));
         }
-        if let Work::AskDirectory(inquiry) = work {
+        if let Work::AskDirectory(query) = work {
             let Some(directory) = &self.directory else {
-                return Box::pin(std::future::ready(Some(Worked::Attested(Attested::Silent))));
+                return Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent))));
             };
-            let asked = directory.attest(inquiry);
-            return Box::pin(async move { asked.await.map(Worked::Attested) });
+            let response = directory.attest(query);
+            return Box::pin(async move { response.await.map(WorkResult::Attested) });
         }
-        let before = self.inside.fetch_add(1, Ordering::Relaxed);
-        let inside = JobGuard(self.inside.clone());
-        if before >= self.max_inside {
+        let before = self.pending.fetch_add(1, Ordering::Relaxed);
+        let guard = JobGuard(self.pending.clone());
+        if before >= self.max_pending {
             return Box::pin(std::future::ready(None));
         }
-        let (places, crypto) = (self.places.clone(), self.crypto.clone());
+        let (slots, crypto) = (self.slots.clone(), self.crypto.clone());
         Box::pin(async move {
-            let _inside = inside;
-            let _place = places.acquire_owned().await.expect("the semaphore is never closed");
+            let _guard = guard;
+            let _permit = slots.acquire_owned().await.expect("the semaphore is never closed");
             // A job that panicked counts as not done.
-            tokio::task::spawn_blocking(move || done(work, &crypto)).await.ok().flatten()
+            tokio::task::spawn_blocking(move || run_password_work(work, &crypto)).await.ok().flatten()
         })
     }
 }
 
 /// Waits for the key that the provider generates on its own thread. After a timeout, the next request gets that key.
-async fn generate_rsa_key(crypto: Crypto) -> Option<Worked> {
+async fn generate_rsa_key(crypto: Crypto) -> Option<WorkResult> {
     const PAUSE: Duration = Duration::from_millis(20);
     const ATTEMPTS: usize = 600;
     for _ in 0..ATTEMPTS {
         if let Some(key) = crypto.jws.generate(JwsAlgorithm::Rs256, &*crypto.random) {
-            return Some(Worked::RsaKey(key));
+            return Some(WorkResult::RsaKey(key));
         }
         tokio::time::sleep(PAUSE).await;
     }
     None
 }
 
-fn done(work: Work, crypto: &Crypto) -> Option<Worked> {
+fn run_password_work(work: Work, crypto: &Crypto) -> Option<WorkResult> {
     match work {
         Work::VerifyPassword { password, hash } => {
             let matches = password::verify(&password, &hash);
-            Some(Worked::Verified { hash, matches })
+            Some(WorkResult::Verified { hash, matches })
         }
-        Work::HashPassword { password } => password::hash(&password, crypto).ok().map(Worked::Hashed),
+        Work::HashPassword { password } => password::hash(&password, crypto).ok().map(WorkResult::Hashed),
         Work::AskDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::Tell { .. } => None,
         Work::Settle(_) | Work::Arbitrate(_) | Work::GenerateRsaKey => None,
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::WorkerPool as Threads;

@@ -32,7 +32,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// Draws seeds from the randomness of the crypto provider.
+/// Generates seeds with the crypto provider's random number generator.
 pub struct CryptoEntropy(pub Crypto);
 
 impl Entropy for CryptoEntropy {

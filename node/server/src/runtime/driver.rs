@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::ask::{Receipt, Unavailable};
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
@@ -13,10 +12,11 @@ use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{
     CallId, Destination, Effect, Effects, Endpoint, Event, ExchangeId, Fact, Replica, WriteId,
 };
+use symbolon_core::request::{Receipt, Unavailable};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::runtime::handle::{Input, ReplicaAnswer, Shared};
-use crate::runtime::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
+use crate::runtime::handle::{Input, ReplicaAnswer, SharedState};
+use crate::runtime::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
 use crate::runtime::shutdown::stopped;
 use crate::runtime::task;
 
@@ -28,11 +28,11 @@ const MAX_OPEN_WRITES: u64 = 1024;
 const MAX_OPEN_CALLS: usize = 16_384;
 
 /// The last writes may take this long when the node stops.
-const MAX_CLOSE: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Why the driver came to its end.
+/// Why the driver stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum ExitReason {
     /// It was asked to stop.
     Stopped,
     /// The disk failed, so the replica must reboot from the stored data.
@@ -47,18 +47,18 @@ pub enum End {
 pub struct Driver {
     replica: Replica,
     store: Box<dyn Store>,
-    reports: mpsc::UnboundedReceiver<Report>,
+    reports: mpsc::UnboundedReceiver<StoreReport>,
     ports: Ports,
-    shared: Arc<Shared>,
-    done: (mpsc::UnboundedSender<Event>, mpsc::UnboundedReceiver<Event>),
-    open: BTreeMap<CallId, Waiter>,
+    shared: Arc<SharedState>,
+    completions: (mpsc::UnboundedSender<Event>, mpsc::UnboundedReceiver<Event>),
+    waiters: BTreeMap<CallId, Waiter>,
     last_call: u64,
     submitted: WriteId,
     durable: WriteId,
     scrub_interval: Duration,
-    end: Option<End>,
-    /// Inputs that came while there was no replica, and that nobody waits for.
-    kept: Vec<Input>,
+    end: Option<ExitReason>,
+    /// Inputs that arrived while no replica was running, and that no caller waits for.
+    deferred: Vec<Input>,
     /// Inputs that were queued while no replica was running.
     missed: usize,
 }
@@ -74,9 +74,9 @@ impl Driver {
     pub fn new(
         replica: Replica,
         store: Box<dyn Store>,
-        reports: mpsc::UnboundedReceiver<Report>,
+        reports: mpsc::UnboundedReceiver<StoreReport>,
         ports: Ports,
-        shared: Arc<Shared>,
+        shared: Arc<SharedState>,
         scrub_interval: Duration,
     ) -> Driver {
         Driver {
@@ -86,21 +86,21 @@ impl Driver {
             ports,
             shared,
             scrub_interval,
-            done: mpsc::unbounded_channel(),
-            open: BTreeMap::new(),
+            completions: mpsc::unbounded_channel(),
+            waiters: BTreeMap::new(),
             last_call: 0,
             submitted: WriteId(0),
             durable: WriteId(0),
             end: None,
-            kept: Vec::new(),
+            deferred: Vec::new(),
             missed: 0,
         }
     }
 
-    /// Prepares the driver for running after a restart of the replica. It begins with the `kept` inputs. The first
-    /// `missed` inputs in the queue came before the restart, too, and callers that wait for one of them get an error.
-    pub fn after_fault(self, kept: Vec<Input>, missed: usize) -> Driver {
-        Driver { kept, missed, ..self }
+    /// Prepares the driver to run after a replica restart. It handles the `deferred` inputs first. The first `missed`
+    /// inputs in the queue also predate the restart, and callers that wait for one of them get an error.
+    pub fn after_fault(self, deferred: Vec<Input>, missed: usize) -> Driver {
+        Driver { deferred, missed, ..self }
     }
 
     /// Runs until the node stops or the replica fails; `first` are the effects of booting. All submitted writes are
@@ -110,27 +110,28 @@ impl Driver {
         first: Effects,
         inputs: &mut mpsc::Receiver<Input>,
         stop: &mut watch::Receiver<bool>,
-    ) -> End {
-        self.carry_out(first);
+    ) -> ExitReason {
+        self.apply_effects(first);
         let missed = std::mem::take(&mut self.missed);
-        std::mem::take(&mut self.kept).into_iter().for_each(|input| self.admit(input));
+        std::mem::take(&mut self.deferred).into_iter().for_each(|input| self.admit(input));
         self.missed = missed;
         let mut batch = Vec::with_capacity(BATCH);
         let mut scrub = tokio::time::interval(self.scrub_interval);
+        // An interval's first tick is immediate. Resetting it avoids a scrub at every start.
         scrub.reset();
         while self.end.is_none() {
             let (deadline, _) = self.replica.deadline();
             let wait = Duration::from_millis(deadline.0.saturating_sub(self.ports.clock.now().tick.0));
-            let listens = self.submitted.0.saturating_sub(self.durable.0) < MAX_OPEN_WRITES;
+            let accepts_input = self.submitted.0.saturating_sub(self.durable.0) < MAX_OPEN_WRITES;
             tokio::select! {
                 biased;
-                () = stopped(stop) => self.end = Some(End::Stopped),
+                () = stopped(stop) => self.end = Some(ExitReason::Stopped),
                 Some(report) = self.reports.recv() => self.report(report),
-                Some(event) = self.done.1.recv() => self.step(event),
+                Some(event) = self.completions.1.recv() => self.step(event),
                 _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
                 () = tokio::time::sleep(wait) => self.step(Event::Tick),
-                count = inputs.recv_many(&mut batch, BATCH), if listens => match count {
-                    0 => self.end = Some(End::Stopped),
+                count = inputs.recv_many(&mut batch, BATCH), if accepts_input => match count {
+                    0 => self.end = Some(ExitReason::Stopped),
                     _ => batch.drain(..).for_each(|input| self.admit(input)),
                 },
             }
@@ -138,35 +139,38 @@ impl Driver {
         self.finish().await
     }
 
-    async fn finish(mut self) -> End {
-        if tokio::time::timeout(MAX_CLOSE, self.store.close()).await.is_err() {
+    async fn finish(mut self) -> ExitReason {
+        if tokio::time::timeout(CLOSE_TIMEOUT, self.store.close()).await.is_err() {
             tracing::error!("timed out flushing the last writes to disk; they were not acknowledged as durable");
         }
+        // Callers whose writes became durable during the shutdown still get their responses.
         while let Ok(report) = self.reports.try_recv() {
-            let Report::Written(id) = report else { continue };
+            let StoreReport::Written(id) = report else { continue };
             for effect in self.replica.handle(self.ports.clock.now(), Event::Written(id)) {
                 match effect {
-                    Effect::Answer { call, answer, receipt } => tell(self.open.remove(&call), (answer, receipt)),
-                    Effect::Reply { call, outcome } => reply(self.open.remove(&call), outcome),
+                    Effect::Answer { call, answer, receipt } => {
+                        answer_caller(self.waiters.remove(&call), (answer, receipt))
+                    }
+                    Effect::Reply { call, outcome } => reply_to_peer(self.waiters.remove(&call), outcome),
                     _ => {}
                 }
             }
         }
-        self.end.unwrap_or(End::Stopped)
+        self.end.unwrap_or(ExitReason::Stopped)
     }
 
-    fn report(&mut self, report: Report) {
+    fn report(&mut self, report: StoreReport) {
         let event = match report {
-            Report::Written(id) => {
+            StoreReport::Written(id) => {
                 self.durable = id;
                 self.shared.set_down(false);
                 Event::Written(id)
             }
-            Report::Failed(reason) => {
-                self.end = Some(End::StoreFailed(reason.clone()));
+            StoreReport::Failed(reason) => {
+                self.end = Some(ExitReason::StoreFailed(reason.clone()));
                 Event::WriteFailed { reason }
             }
-            Report::Scrubbed { sound } => Event::Scrubbed { sound },
+            StoreReport::Scrubbed { sound } => Event::Scrubbed { sound },
         };
         self.step(event);
     }
@@ -177,35 +181,36 @@ impl Driver {
         if is_missed && input.is_awaited() {
             return;
         }
-        let full = self.open.len() >= MAX_OPEN_CALLS;
+        let full = self.waiters.len() >= MAX_OPEN_CALLS;
         self.last_call += 1;
         let call = CallId(self.last_call);
         match input {
             Input::Ask { answer, .. } if full => {
-                tell(Some(Waiter::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
+                answer_caller(Some(Waiter::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
             }
+            // Dropping the reply channel signals overload to the sender.
             Input::Frame { .. } | Input::Report { .. } if full => {}
             Input::Ask { actor, question, concern, answer } => {
-                self.open.insert(call, Waiter::Caller(answer));
+                self.waiters.insert(call, Waiter::Caller(answer));
                 self.step(Event::Ask { call, actor, question, concern });
             }
             Input::Report { answer } => {
-                self.open.insert(call, Waiter::Report(answer));
+                self.waiters.insert(call, Waiter::Report(answer));
                 self.step(Event::Report { call });
             }
             Input::Watched => self.step(Event::Watched),
             Input::AcceptClock => self.step(Event::AcceptClock),
             Input::Note(row) => self.store.note(row),
             Input::Noted { answer } => {
-                let noted = self.store.noted();
+                let flushed = self.store.noted();
                 task::spawn(async move {
-                    noted.await;
+                    flushed.await;
                     answer.send(()).ok();
                 });
             }
             Input::Reconfigure(config) => self.step(Event::Reconfigure(config)),
             Input::Frame { bytes, reply } => {
-                self.open.insert(call, Waiter::Peer(reply));
+                self.waiters.insert(call, Waiter::Peer(reply));
                 self.step(Event::Frame { call, bytes });
             }
         }
@@ -213,10 +218,10 @@ impl Driver {
 
     fn step(&mut self, event: Event) {
         let effects = self.replica.handle(self.ports.clock.now(), event);
-        self.carry_out(effects);
+        self.apply_effects(effects);
     }
 
-    fn carry_out(&mut self, effects: Effects) {
+    fn apply_effects(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
                 Effect::Write { id, batch } => {
@@ -230,15 +235,17 @@ impl Driver {
                     self.shared.publish(view);
                 }
                 Effect::Send { exchange, to, endpoint, frame } => self.send(exchange, to, endpoint, frame),
-                Effect::Reply { call, outcome } => reply(self.open.remove(&call), outcome),
-                Effect::Answer { call, answer, receipt } => tell(self.open.remove(&call), (answer, receipt)),
+                Effect::Reply { call, outcome } => reply_to_peer(self.waiters.remove(&call), outcome),
+                Effect::Answer { call, answer, receipt } => {
+                    answer_caller(self.waiters.remove(&call), (answer, receipt))
+                }
                 Effect::Report { call, stats } => {
-                    if let Some(Waiter::Report(to)) = self.open.remove(&call) {
+                    if let Some(Waiter::Report(to)) = self.waiters.remove(&call) {
                         to.send(stats).ok();
                     }
                 }
                 Effect::Work { call, work } => {
-                    let (work, done) = (self.ports.blocking_pool.work(work), self.done.0.clone());
+                    let (work, done) = (self.ports.blocking_pool.work(work), self.completions.0.clone());
                     task::spawn(async move {
                         done.send(Event::Worked { call, outcome: work.await }).ok();
                     });
@@ -246,7 +253,7 @@ impl Driver {
                 Effect::Note(fact) => self.note(&fact),
             }
         }
-        self.shared.open(self.open.len(), self.submitted.0.saturating_sub(self.durable.0));
+        self.shared.set_load(self.waiters.len(), self.submitted.0.saturating_sub(self.durable.0));
     }
 
     fn send(&self, exchange: ExchangeId, to: Destination, endpoint: Endpoint, frame: Vec<u8>) {
@@ -257,12 +264,12 @@ impl Driver {
         let view = self.replica.view();
         let (node, timeout) = (view.identity.node.to_string(), view.config.gossip.round_timeout);
         let (peer, origin, max_reply_bytes) = (to.node, to.address, MAX_FRAME_BYTES);
-        let request = Outgoing { peer, origin, path, payload, node, proof: None, timeout, max_reply_bytes };
-        let (answer, done) = (self.ports.net.exchange(request), self.done.0.clone());
+        let request = PeerRequest { peer, origin, path, payload, node, proof: None, timeout, max_reply_bytes };
+        let (answer, done) = (self.ports.net.exchange(request), self.completions.0.clone());
         task::spawn(async move {
             let event = match answer.await {
                 Ok(bytes) => Event::Returned { exchange, bytes },
-                Err(NetFault { status, reason, problem }) => {
+                Err(NetError { status, reason, problem }) => {
                     tracing::debug!(peer = %to.node, problem, "exchange failed");
                     Event::Failed { exchange, status, reason }
                 }
@@ -276,21 +283,25 @@ impl Driver {
         self.ports.observer.noted(fact);
         match fact {
             Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
-            Fact::Unsound => self.end = Some(End::Unsound),
-            Fact::Superseded { stops: true, .. } => self.end = Some(End::Superseded),
+            Fact::Unsound => self.end = Some(ExitReason::Unsound),
+            Fact::Superseded { stops: true, .. } => self.end = Some(ExitReason::Superseded),
             _ => {}
         }
     }
 }
 
-fn tell(waiter: Option<Waiter>, answered: ReplicaAnswer) {
+fn answer_caller(waiter: Option<Waiter>, answered: ReplicaAnswer) {
     if let Some(Waiter::Caller(to)) = waiter {
         to.send(answered).ok();
     }
 }
 
-fn reply(waiter: Option<Waiter>, outcome: Result<Vec<u8>, Reject>) {
+fn reply_to_peer(waiter: Option<Waiter>, outcome: Result<Vec<u8>, Reject>) {
     if let Some(Waiter::Peer(to)) = waiter {
         to.send(outcome).ok();
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::ExitReason as End;

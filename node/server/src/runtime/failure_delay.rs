@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::ask::{Call, Work, Worked};
 use symbolon_core::login::foreign_hash::SlowestHashes;
 use symbolon_core::oauth::ProbeResponse;
-use symbolon_core::state::{ImportedPassword, Member};
+use symbolon_core::request::{UpstreamRequest, Work, WorkResult};
+use symbolon_core::state::{CollectionValue, ImportedPassword};
 use symbolon_core::time::Tick;
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use zeroize::Zeroizing;
 
 use crate::crypto::password;
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::{BlockingPool, Clock, Pending, Ports};
+use crate::runtime::ports::{BlockingPool, BoxFuture, Clock, Ports};
 
 /// How long the slowest hashes and their measurements are kept. After that, upgraded hashes no longer count.
 const RESCAN_AFTER: Duration = Duration::from_secs(600);
@@ -59,7 +59,7 @@ impl FailureDelay {
 }
 
 impl BlockingPool for FailureDelay {
-    fn work(&self, work: Work) -> Pending<Option<Worked>> {
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         let Work::VerifyPassword { password, .. } = &work else { return self.0.pool.work(work) };
         if self.0.delayed.available_permits() == 0 {
             return Box::pin(std::future::ready(None));
@@ -68,19 +68,19 @@ impl BlockingPool for FailureDelay {
         let check = self.0.pool.work(work);
         Box::pin(async move {
             let worked = check.await;
-            if matches!(worked, Some(Worked::Verified { matches: false, .. })) {
+            if matches!(worked, Some(WorkResult::Verified { matches: false, .. })) {
                 shared.delay(&password, started).await;
             }
             worked
         })
     }
 
-    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> Pending<()> {
+    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> BoxFuture<()> {
         let shared = self.0.clone();
         Box::pin(async move { shared.delay(&password, started_micros).await })
     }
 
-    fn probe(&self, call: Call) -> Pending<ProbeResponse> {
+    fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         self.0.pool.probe(call)
     }
 

@@ -6,36 +6,36 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
-use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::config::Config;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
 use symbolon_core::login::CredentialNotice;
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Row, Table};
+use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::telemetry::{Facts, Load};
+use crate::telemetry::{DriverLoad, FactLogger};
 
 /// The capacity of the driver's queue of questions and frames. When it is full, callers get "busy" and peers get 429.
-pub const QUEUE: usize = 1024;
+pub const QUEUE_CAPACITY: usize = 1024;
 
 /// The most security notifications that wait for the mail queue. Further ones are logged and dropped.
 const MAX_NOTICES: usize = 16_384;
 
-/// How long a reader of the audit trail waits for its latest lines.
-const MAX_NOTED: Duration = Duration::from_secs(1);
+/// How long a reader of the audit log waits for pending entries to be written.
+const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The replica's type-erased answer to a question, and the peers that hold the question's changes.
+/// The replica's type-erased answer to a question, and the peers that have stored its changes.
 pub type ReplicaAnswer = (Result<AnyAnswer, Unavailable>, Receipt);
 
-/// Something for the driver.
+/// A message in the driver's queue.
 pub enum Input {
     Frame {
-        /// Unopened.
+        /// The frame as received, still encrypted.
         bytes: Vec<u8>,
         /// The channel for the reply to the frame. It is dropped if the node is overloaded.
         reply: oneshot::Sender<Result<Vec<u8>, Reject>>,
@@ -44,7 +44,7 @@ pub enum Input {
     Ask {
         actor: Actor,
         question: Box<dyn AnyQuestion>,
-        /// How many peers must hold the change before the question is answered.
+        /// How many peers must store the change before the question is answered.
         concern: Option<WriteConcern>,
         /// Where the answer goes.
         answer: oneshot::Sender<ReplicaAnswer>,
@@ -54,13 +54,13 @@ pub enum Input {
         /// The channel for the statistics. It is dropped if the node is overloaded.
         answer: oneshot::Sender<Box<Stats>>,
     },
-    /// Somebody watches the cluster.
+    /// A client is watching the cluster's status.
     Watched,
     /// The operator vouches for this node's clock.
     AcceptClock,
-    /// A row of the audit trail that belongs to no change.
+    /// An audit log entry that is not part of a change.
     Note(Row),
-    /// A reader of the audit trail waits for the rows that are not written yet.
+    /// A request to flush pending audit log entries before they are read.
     Noted {
         /// Gets a message when all earlier rows are written.
         answer: oneshot::Sender<()>,
@@ -70,24 +70,24 @@ pub enum Input {
 }
 
 impl Input {
-    /// Returns true if somebody waits for the replica's answer to this input.
+    /// Whether a caller waits for the replica's answer to this input.
     pub(crate) fn is_awaited(&self) -> bool {
         matches!(self, Input::Ask { .. } | Input::Frame { .. } | Input::Report { .. })
     }
 }
 
-/// Why a frame got no answer of the replica.
+/// Why the replica did not reply to a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unanswered {
+pub enum ReplyError {
     /// The replica refused it.
     Rejected(Reject),
-    /// Too much is waiting.
+    /// The node is overloaded.
     Busy,
     Stopped,
 }
 
 /// The state that the driver shares with readers: view, configuration, gauges and facts.
-pub struct Shared {
+pub struct SharedState {
     view: ArcSwap<View>,
     config: ArcSwap<Config>,
     /// Held while the configuration changes.
@@ -97,27 +97,27 @@ pub struct Shared {
     down: AtomicBool,
     leaving: AtomicBool,
     notices: (mpsc::Sender<CredentialNotice>, tokio::sync::Mutex<mpsc::Receiver<CredentialNotice>>),
-    /// Where facts go.
-    pub facts: Facts,
+    /// Logs and counts the replica's events.
+    pub facts: FactLogger,
 }
 
 /// A handle for sending inputs to the driver, cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     inputs: mpsc::Sender<Input>,
 }
 
-impl Shared {
-    /// Begins with this view.
-    pub fn new(view: Arc<View>, facts: Facts) -> Shared {
+impl SharedState {
+    /// Creates the shared state with an initial view.
+    pub fn new(view: Arc<View>, facts: FactLogger) -> SharedState {
         let (calls, writes) = (AtomicUsize::new(0), AtomicU64::new(0));
         let (down, leaving) = (AtomicBool::new(false), AtomicBool::new(false));
         let config = ArcSwap::new(view.config.clone());
         let reconfiguring = tokio::sync::Mutex::default();
         let (sender, receiver) = mpsc::channel(MAX_NOTICES);
         let notices = (sender, receiver.into());
-        Shared { view: ArcSwap::new(view), config, reconfiguring, calls, writes, down, leaving, notices, facts }
+        SharedState { view: ArcSwap::new(view), config, reconfiguring, calls, writes, down, leaving, notices, facts }
     }
 
     /// The configuration for the next incarnation of the replica.
@@ -145,7 +145,7 @@ impl Shared {
         self.down.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn open(&self, calls: usize, writes: u64) {
+    pub(crate) fn set_load(&self, calls: usize, writes: u64) {
         self.calls.store(calls, Ordering::Relaxed);
         self.writes.store(writes, Ordering::Relaxed);
     }
@@ -153,8 +153,8 @@ impl Shared {
 
 impl Handle {
     /// A handle, and the end of its queue that the driver reads.
-    pub fn new(shared: Arc<Shared>) -> (Handle, mpsc::Receiver<Input>) {
-        let (inputs, receiver) = mpsc::channel(QUEUE);
+    pub fn new(shared: Arc<SharedState>) -> (Handle, mpsc::Receiver<Input>) {
+        let (inputs, receiver) = mpsc::channel(QUEUE_CAPACITY);
         (Handle { shared, inputs }, receiver)
     }
 
@@ -172,7 +172,7 @@ impl Handle {
         self.shared.leaving.store(true, Ordering::Relaxed);
     }
 
-    /// The reasons why the node is not ready: stable names, each with a sentence for people. A node is ready when there are none.
+    /// The reasons why the node is not ready, each as a stable name and a message. Empty if the node is ready.
     pub fn reasons(&self) -> Vec<(&'static str, String)> {
         let mut reasons: Vec<_> = self.view().readiness.reported().cloned().collect();
         if mutants::on(Mutant::ReadyWhileRefused) {
@@ -194,9 +194,9 @@ impl Handle {
     }
 
     /// How busy the driver is.
-    pub fn load(&self) -> Load {
-        Load {
-            queued: QUEUE - self.inputs.capacity(),
+    pub fn load(&self) -> DriverLoad {
+        DriverLoad {
+            queued: QUEUE_CAPACITY - self.inputs.capacity(),
             calls: self.shared.calls.load(Ordering::Relaxed),
             writes: self.shared.writes.load(Ordering::Relaxed),
         }
@@ -213,7 +213,7 @@ impl Handle {
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
-        Ok((ask::typed::<Q>(answer), receipt))
+        Ok((request::downcast_answer::<Q>(answer), receipt))
     }
 
     /// The part of [`Handle::ask`] that is compiled once for all questions.
@@ -244,13 +244,13 @@ impl Handle {
         report.await.ok()
     }
 
-    /// Notifies the replica that somebody watches the cluster. If the queue is full, the message is dropped, which does
-    /// no harm.
+    /// Notifies the replica that a client is watching the cluster's status. If the queue is full, the notification is
+    /// dropped, which is harmless.
     pub fn watched(&self) {
         self.inputs.try_send(Input::Watched).ok();
     }
 
-    /// Writes a line into the audit trail. If the queue is full, the line is lost.
+    /// Writes an audit log entry. If the queue is full, the entry is lost.
     pub fn note(&self, line: &AuditEntry, at: Wall) {
         let row = Row { table: Table::Audit, key: audit::key(at, 0), value: Some(line.to_bytes()) };
         self.inputs.try_send(Input::Note(row)).ok();
@@ -261,12 +261,12 @@ impl Handle {
         self.inputs.send(Input::Note(Row { table: Table::Audit, key, value: Some(line) })).await.ok();
     }
 
-    /// Waits until earlier lines of the audit trail can be read. The wait is short, so that a disk that hangs keeps
-    /// nobody from reading the lines already written.
-    pub async fn noted(&self) {
-        let (answer, noted) = oneshot::channel();
+    /// Waits until earlier audit log entries can be read. The wait is short, so that a hung disk does not block
+    /// reading the entries already written.
+    pub async fn flush_audit_log(&self) {
+        let (answer, flushed) = oneshot::channel();
         if self.inputs.try_send(Input::Noted { answer }).is_ok() {
-            tokio::time::timeout(MAX_NOTED, noted).await.ok();
+            tokio::time::timeout(AUDIT_FLUSH_TIMEOUT, flushed).await.ok();
         }
     }
 
@@ -279,7 +279,7 @@ impl Handle {
     /// Changes the configuration of the replica, also for later incarnations. `change` gets the present configuration, and concurrent changes wait
     /// for each other.
     pub async fn reconfigure(&self, change: impl FnOnce(&Config) -> Config) {
-        let _alone = self.shared.reconfiguring.lock().await;
+        let _guard = self.shared.reconfiguring.lock().await;
         let config = Arc::new(change(&self.shared.config()));
         self.shared.config.store(config.clone());
         // Sending fails only if the node is stopping, and then it needs no configuration.
@@ -288,21 +288,25 @@ impl Handle {
 
     /// How long a peer's frame may wait for its answer here. The peer waits a little longer, so that it receives the
     /// reason if there is no answer.
-    pub fn patience(&self) -> Duration {
+    pub fn frame_timeout(&self) -> Duration {
         self.view().config.gossip.round_timeout * 3 / 4
     }
 
     /// Hands a peer's frame to the replica.
-    pub async fn frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, Unanswered> {
+    pub async fn frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, ReplyError> {
         let (reply, answer) = oneshot::channel();
         match self.inputs.try_send(Input::Frame { bytes, reply }) {
-            Ok(()) => answer.await.map_err(|_| Unanswered::Busy)?.map_err(Unanswered::Rejected),
-            Err(mpsc::error::TrySendError::Full(_)) => Err(Unanswered::Busy),
-            Err(mpsc::error::TrySendError::Closed(_)) => Err(Unanswered::Stopped),
+            Ok(()) => answer.await.map_err(|_| ReplyError::Busy)?.map_err(ReplyError::Rejected),
+            Err(mpsc::error::TrySendError::Full(_)) => Err(ReplyError::Busy),
+            Err(mpsc::error::TrySendError::Closed(_)) => Err(ReplyError::Stopped),
         }
     }
 }
 
-fn down(why: &str) -> Unavailable {
-    Unavailable::Down(why.into())
+fn down(reason: &str) -> Unavailable {
+    Unavailable::Down(reason.into())
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{QUEUE_CAPACITY as QUEUE, ReplyError as Unanswered, SharedState as Shared};

@@ -14,22 +14,22 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::runtime::handle::Handle;
 
 /// The state of the node is checked for changes this often.
-const LOOK: Duration = Duration::from_secs(1);
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// The last writes, and the end of the process, may take this long.
-const MARGIN: Duration = Duration::from_secs(20);
+const STOP_MARGIN: Duration = Duration::from_secs(20);
 
 /// The socket for notifying the service manager, if there is one.
 #[derive(Clone)]
-pub struct Manager(Option<Arc<(UnixDatagram, UnixAddr)>>);
+pub struct ServiceManager(Option<Arc<(UnixDatagram, UnixAddr)>>);
 
-impl Manager {
+impl ServiceManager {
     /// The service manager that listens at this address: a path, or a name behind `@` in the abstract namespace. Without an address, nothing is
     /// sent.
     ///
     /// # Errors
     /// The address is invalid, or no socket can be opened.
-    pub fn at(address: Option<&str>) -> io::Result<Manager> {
-        let Some(address) = address else { return Ok(Manager(None)) };
+    pub fn at(address: Option<&str>) -> io::Result<ServiceManager> {
+        let Some(address) = address else { return Ok(ServiceManager(None)) };
         let to = match address.strip_prefix('@') {
             Some(name) => UnixAddr::from_abstract_name(name)?,
             None => UnixAddr::from_pathname(address)?,
@@ -37,53 +37,53 @@ impl Manager {
         let socket = UnixDatagram::unbound()?;
         // If the manager does not read, messages are dropped, so that the node never waits for it.
         socket.set_nonblocking(true)?;
-        Ok(Manager(Some(Arc::new((socket, to)))))
+        Ok(ServiceManager(Some(Arc::new((socket, to)))))
     }
 
     /// Notifies systemd that the process is serving the setup page of a new node.
     pub fn waiting(&self) {
-        self.tell("READY=1\nSTATUS=not set up yet: open the link that `symbolon setup` prints");
+        self.notify("READY=1\nSTATUS=not set up yet: open the link that `symbolon setup` prints");
     }
 
-    /// The node serves callers.
+    /// Notifies systemd that the node is serving requests.
     pub fn ready(&self) {
-        self.tell("READY=1");
+        self.notify("READY=1");
     }
 
-    /// Notifies systemd that the node is reloading its configuration, until [`Manager::ready`] is called.
+    /// Notifies systemd that the node is reloading its configuration, until [`ServiceManager::ready`] is called.
     pub fn reloading(&self) {
         let now = clock_gettime(ClockId::Monotonic);
-        self.tell(&format!("RELOADING=1\nMONOTONIC_USEC={}", now.tv_sec * 1_000_000 + now.tv_nsec / 1000));
+        self.notify(&format!("RELOADING=1\nMONOTONIC_USEC={}", now.tv_sec * 1_000_000 + now.tv_nsec / 1000));
     }
 
     /// Notifies systemd that the node will stop within about this time.
     pub fn stopping(&self, within: Duration) {
-        self.tell(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", (within + MARGIN).as_micros()));
+        self.notify(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", (within + STOP_MARGIN).as_micros()));
     }
 
     /// Sends systemd a one-line status of the node whenever the status changes. `systemctl status` shows the line.
     pub async fn follow(self, handle: Handle) {
-        let mut told = String::new();
+        let mut last_sent = String::new();
         while self.0.is_some() {
-            let line = standing(&handle);
-            if line != told {
-                self.tell(&format!("STATUS={line}"));
-                told = line;
+            let line = status_line(&handle);
+            if line != last_sent {
+                self.notify(&format!("STATUS={line}"));
+                last_sent = line;
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(STATUS_INTERVAL).await;
         }
     }
 
-    fn tell(&self, what: &str) {
-        let Some(way) = &self.0 else { return };
-        if let Err(problem) = way.0.send_to_addr(what.as_bytes(), &way.1) {
+    fn notify(&self, message: &str) {
+        let Some(target) = &self.0 else { return };
+        if let Err(problem) = target.0.send_to_addr(message.as_bytes(), &target.1) {
             tracing::debug!(%problem, "cannot notify the service manager");
         }
     }
 }
 
 /// The state of the node in one line, for `systemctl status`.
-fn standing(handle: &Handle) -> String {
+fn status_line(handle: &Handle) -> String {
     let view = handle.view();
     let list = |found: &[(&'static str, String)]| {
         let words = found.iter().map(|(name, detail)| format!("{name} ({detail})"));
@@ -105,21 +105,25 @@ fn standing(handle: &Handle) -> String {
 /// # Errors
 /// A message: there are several sockets, or the socket is not a TCP socket.
 pub fn socket() -> Result<Option<TcpListener>, String> {
-    let mut given = ListenFd::from_env();
-    if given.len() > 1 {
+    let mut inherited = ListenFd::from_env();
+    if inherited.len() > 1 {
         return Err(format!(
             "the socket unit opens {} sockets, but a node accepts only one, for http.listen: keep a single \
              ListenStream",
-            given.len()
+            inherited.len()
         ));
     }
-    given
+    inherited
         .take_tcp_listener(0)
         .map_err(|problem| format!("cannot use the socket passed by the service manager: {problem}"))
 }
 
 /// Whether callers who connect to the address `listen` reach this socket.
-pub fn leads_to(listen: SocketAddr, socket: SocketAddr) -> bool {
-    let is_there = socket.ip().is_unspecified() || socket.ip().to_canonical() == listen.ip().to_canonical();
-    listen.port() == socket.port() && (is_there || listen.ip().is_unspecified())
+pub fn reaches_socket(listen: SocketAddr, socket: SocketAddr) -> bool {
+    let ip_matches = socket.ip().is_unspecified() || socket.ip().to_canonical() == listen.ip().to_canonical();
+    listen.port() == socket.port() && (ip_matches || listen.ip().is_unspecified())
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{ServiceManager as Manager, reaches_socket as leads_to};

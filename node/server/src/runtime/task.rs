@@ -1,4 +1,4 @@
-//! Starts background tasks. Tokio generates its task machinery anew for each type of future, so they are boxed first.
+//! Starts background tasks. Tokio's task code is monomorphized for each future type, so futures are boxed first.
 
 use std::net::IpAddr;
 use std::pin::Pin;

@@ -12,7 +12,9 @@ use serde_json::Value;
 use symbolon_core::admin::SectionUpdate;
 use symbolon_core::config::{MAX_VALUE_BYTES, Upstream};
 use symbolon_core::fault::Invalid;
-use symbolon_core::state::{self, Member, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection, View};
+use symbolon_core::state::{
+    self, CollectionValue, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection, View,
+};
 use symbolon_core::uri;
 use zeroize::Zeroizing;
 
@@ -46,7 +48,7 @@ pub struct Candidate {
 
 /// A candidate in a query between members.
 #[derive(Serialize, Deserialize)]
-struct Encoded {
+struct EncodedCandidate {
     section: String,
     values: BTreeMap<String, Value>,
 }
@@ -151,7 +153,8 @@ impl Candidate {
         let SectionSettings { values, secrets } = &self.update.settings;
         let values = values.iter().map(|(key, value)| (key.clone(), to_json(value)));
         let secrets = secrets.iter().map(|(key, secret)| (key.clone(), Value::String(secret.clone())));
-        let encoded = Encoded { section: self.section().to_string(), values: values.chain(secrets).collect() };
+        let encoded =
+            EncodedCandidate { section: self.section().to_string(), values: values.chain(secrets).collect() };
         Zeroizing::new(serde_json::to_vec(&encoded).expect("JSON values can be encoded"))
     }
 
@@ -161,7 +164,7 @@ impl Candidate {
     /// The bytes are malformed, or a key is unknown or invalid.
     pub fn from_bytes(bytes: &[u8]) -> Result<Candidate, Invalid> {
         let malformed = || Invalid::new("section", "the query does not contain a known section");
-        let Encoded { section, values } = serde_json::from_slice(bytes).map_err(|_| malformed())?;
+        let EncodedCandidate { section, values } = serde_json::from_slice(bytes).map_err(|_| malformed())?;
         let mut update = empty_update(&SectionName::parse(&section).ok_or_else(malformed)?);
         apply(&mut update, &values)?;
         Candidate::validate(update)

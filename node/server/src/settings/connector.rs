@@ -8,7 +8,7 @@ use symbolon_core::config::host_of;
 use crate::config::{DirectorySettings, MailSettings, Settings};
 use crate::directory::Ldap;
 use crate::mail::SmtpRelay;
-use crate::runtime::ports::{Connector, Directory, Pending, Relay};
+use crate::runtime::ports::{BoxFuture, Connector, Directory, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
@@ -29,7 +29,7 @@ impl Connector for NetworkConnector {
         SmtpRelay::of(&Settings { mail: mail.clone(), ..self.node.clone() }).map_err(|problem| problem.to_string())
     }
 
-    fn resolve(&self, host: &str) -> Pending<Vec<IpAddr>> {
+    fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
         let lookup = tokio::net::lookup_host((host.to_owned(), 0));
         Box::pin(async move { lookup.await.into_iter().flatten().map(|address| address.ip()).collect() })
     }

@@ -4,9 +4,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwapOption;
-use symbolon_core::ask::{Attested, Call, Work, Worked};
 use symbolon_core::fault::Invalid;
 use symbolon_core::oauth::ProbeResponse;
+use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::{MergedSection, SectionName, View};
 use zeroize::Zeroizing;
 
@@ -14,7 +14,7 @@ use super::Candidate;
 use crate::config::{Settings, sections};
 use crate::mail::message::Message;
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::{BlockingPool, Connector, Directory, Mail, Pending, Ports, Relay, Unsent};
+use crate::runtime::ports::{BlockingPool, BoxFuture, Connector, DeliveryError, Directory, Mail, Ports, Relay};
 use crate::setup::branding::{Branding, Logo};
 
 const EXPOSED_WHILE_QUEUED: &str =
@@ -33,17 +33,17 @@ pub struct LiveSettings {
     pub(crate) backup_failure: ArcSwapOption<String>,
     own_directory: Option<Arc<dyn Directory>>,
     pub(super) own_branding: Arc<Branding>,
-    relay: Derived<Client<dyn Relay>>,
-    directory: Derived<Client<dyn Directory>>,
-    branding: Derived<Arc<Branding>>,
+    relay: SectionCache<Client<dyn Relay>>,
+    directory: SectionCache<Client<dyn Directory>>,
+    branding: SectionCache<Arc<Branding>>,
 }
 
 /// A value that is built from a section, and kept until the section changes.
-struct Derived<T>(Mutex<Option<(Arc<MergedSection>, T)>>);
+struct SectionCache<T>(Mutex<Option<(Arc<MergedSection>, T)>>);
 
-impl<T: Clone> Derived<T> {
-    fn new() -> Derived<T> {
-        Derived(Mutex::new(None))
+impl<T: Clone> SectionCache<T> {
+    fn new() -> SectionCache<T> {
+        SectionCache(Mutex::new(None))
     }
 
     fn get(&self, section: &Arc<MergedSection>, is_current: impl Fn(&T) -> bool, build: impl FnOnce() -> T) -> T {
@@ -70,13 +70,13 @@ impl LiveSettings {
             backup_failure: ArcSwapOption::empty(),
             own_directory: ports.directory.clone(),
             own_branding: Arc::new(branding.clone()),
-            relay: Derived::new(),
-            directory: Derived::new(),
-            branding: Derived::new(),
+            relay: SectionCache::new(),
+            directory: SectionCache::new(),
+            branding: SectionCache::new(),
         });
         node.into_iter().for_each(|node| settings.reload(node));
-        ports.mail = Arc::new(Redirected { own: ports.mail.clone(), settings: settings.clone() });
-        ports.blocking_pool = Arc::new(Redirected { own: ports.blocking_pool.clone(), settings: settings.clone() });
+        ports.mail = Arc::new(LivePort { own: ports.mail.clone(), settings: settings.clone() });
+        ports.blocking_pool = Arc::new(LivePort { own: ports.blocking_pool.clone(), settings: settings.clone() });
         settings
     }
 
@@ -155,19 +155,19 @@ fn parse(name: &SectionName, section: &MergedSection) -> Result<Settings, String
 }
 
 /// One of the node's own ports, which the cluster's settings replace while they apply.
-struct Redirected<T: ?Sized> {
+struct LivePort<T: ?Sized> {
     own: Arc<T>,
     settings: Arc<LiveSettings>,
 }
 
-impl Mail for Redirected<dyn Mail> {
+impl Mail for LivePort<dyn Mail> {
     fn is_there(&self) -> bool {
         let view = self.settings.handle.view();
         let has_server = |section: &Arc<MergedSection>| !section.settings.text("server").is_empty();
         view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.own.is_there()
     }
 
-    fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>> {
+    fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         let view = self.settings.handle.view();
         let relay = match message.needs_trusted_mail && view.is_mail_exposed() {
             true => Err(EXPOSED_WHILE_QUEUED.to_owned()),
@@ -176,7 +176,7 @@ impl Mail for Redirected<dyn Mail> {
         match relay {
             Ok(Some(relay)) => relay.send(message),
             Ok(None) => self.own.send(message),
-            Err(problem) => Box::pin(std::future::ready(Err(Unsent { is_final: true, problem }))),
+            Err(problem) => Box::pin(std::future::ready(Err(DeliveryError { is_final: true, problem }))),
         }
     }
 
@@ -185,26 +185,26 @@ impl Mail for Redirected<dyn Mail> {
     }
 }
 
-impl BlockingPool for Redirected<dyn BlockingPool> {
-    fn work(&self, work: Work) -> Pending<Option<Worked>> {
+impl BlockingPool for LivePort<dyn BlockingPool> {
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         let Work::AskDirectory(inquiry) = work else { return self.own.work(work) };
         let view = self.settings.handle.view();
         match self.settings.cluster_directory(&view) {
             Ok(Some(directory)) => {
                 let attested = directory.attest(inquiry);
-                Box::pin(async move { attested.await.map(Worked::Attested) })
+                Box::pin(async move { attested.await.map(WorkResult::Attested) })
             }
             Ok(None) if view.directory().is_some() => self.own.work(Work::AskDirectory(inquiry)),
             // A password must not reach the server that only lists the hosts of nodes.
-            Ok(None) | Err(_) => Box::pin(std::future::ready(Some(Worked::Attested(Attested::Silent)))),
+            Ok(None) | Err(_) => Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent)))),
         }
     }
 
-    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> Pending<()> {
+    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> BoxFuture<()> {
         self.own.delay_refusal(password, started_micros)
     }
 
-    fn probe(&self, call: Call) -> Pending<ProbeResponse> {
+    fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         self.own.probe(call)
     }
 

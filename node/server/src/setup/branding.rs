@@ -1,4 +1,5 @@
-//! The operator's branding of the pages for people: a name, a logo, a colour and further languages. All of it is checked when the node starts.
+//! The operator's branding of the web pages: a name, logos, a colour and additional languages. All of it is validated
+//! at startup.
 
 mod shape;
 mod upload;
@@ -10,9 +11,9 @@ use hyper::body::Bytes;
 
 use crate::config::{Accent, Settings};
 use crate::i18n::{Languages, TextsError};
-use crate::setup::own_command::Deployment;
+use crate::setup::deployment::Deployment;
 
-/// The longest logo, in bytes.
+/// The maximum size of a logo.
 pub const MAX_LOGO_BYTES: u64 = 64 << 10;
 
 /// The branding of the pages. By default they look like Symbolon.
@@ -20,15 +21,15 @@ pub const MAX_LOGO_BYTES: u64 = 64 << 10;
 pub struct Branding {
     /// The display name of this server. If it is empty, pages show the host of the issuer.
     pub name: String,
-    /// A picture beside the name.
+    /// The logo that is shown next to the name.
     pub logo: Option<Logo>,
     /// The logo for dark mode.
     pub dark_logo: Option<Logo>,
     /// The colour of the main button, of marks and of the focus.
     pub accent: Option<Accent>,
-    /// The words of the pages.
+    /// The UI texts in each language.
     pub languages: Languages,
-    /// An address or a short text that tells people where to get help with signing in. If it is empty, pages offer no
+    /// An address or short text that tells users where to get help with signing in. If it is empty, pages offer no
     /// help.
     pub help: String,
     /// How this node is deployed, so that admin pages can show commands that work on its machine.
@@ -97,7 +98,7 @@ impl Logo {
     /// Reads the file of a logo.
     ///
     /// # Errors
-    /// The file cannot be read, is too long, or is of no type that browsers show.
+    /// The file cannot be read, is too large, or is not a supported image type.
     pub fn read(path: &Path) -> Result<Logo, Error> {
         let mut bytes = Vec::new();
         std::fs::File::open(path)?.take(MAX_LOGO_BYTES + 1).read_to_end(&mut bytes)?;
@@ -107,20 +108,20 @@ impl Logo {
     /// Checks the content of a logo.
     ///
     /// # Errors
-    /// The content is too long, or is of no type that browsers show.
+    /// The content is too large, or is not a supported image type.
     pub fn of(bytes: Vec<u8>) -> Result<Logo, Error> {
-        let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
+        let invalid = |message: String| Error::new(ErrorKind::InvalidData, message);
         if bytes.len() as u64 > MAX_LOGO_BYTES {
-            return Err(wrong(format!("is larger than {} KiB", MAX_LOGO_BYTES >> 10)));
+            return Err(invalid(format!("is larger than {} KiB", MAX_LOGO_BYTES >> 10)));
         }
         let content_type =
-            picture(&bytes).ok_or_else(|| wrong("is not a PNG, JPEG, WebP or SVG image".to_owned()))?;
+            detect_media_type(&bytes).ok_or_else(|| invalid("is not a PNG, JPEG, WebP or SVG image".to_owned()))?;
         Ok(Logo::new(content_type, bytes))
     }
 }
 
 /// Detects the media type of an image from its first bytes. The file name is ignored.
-fn picture(bytes: &[u8]) -> Option<&'static str> {
+fn detect_media_type(bytes: &[u8]) -> Option<&'static str> {
     let is_webp = bytes.starts_with(b"RIFF") && bytes.get(8..12) == Some(b"WEBP");
     match bytes {
         [0x89, b'P', b'N', b'G', b'\r', b'\n', 0x1a, b'\n', ..] => Some("image/png"),

@@ -7,18 +7,18 @@ use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
 use crate::config::Settings;
-use crate::pki::authority::{self, Authority, Validity};
+use crate::pki::authority::{self, CertificateAuthority, Validity};
 use crate::runtime::clock::SystemClock;
 use crate::runtime::ports::Clock as _;
 
 /// The default name of a cluster.
-pub const CLUSTER: &str = "symbolon";
+pub const DEFAULT_CLUSTER_NAME: &str = "symbolon";
 /// The users file of a node that will join.
 pub const NO_USERS: &str =
     "# This node receives its users from the cluster. Users listed here are imported when the node starts.\n";
 
 /// Values for the configuration of a new node.
-pub struct Basics<'a> {
+pub struct InitialConfig<'a> {
     pub cluster: &'a str,
     /// The issuer identifier, if it is not the node's own address.
     pub issuer: Option<&'a str>,
@@ -32,7 +32,7 @@ pub struct Basics<'a> {
     pub http: &'a str,
 }
 
-impl Basics<'_> {
+impl InitialConfig<'_> {
     /// The file `symbolon.toml`.
     pub fn text(&self) -> String {
         let text = |value: &str| toml::Value::String(value.to_owned()).to_string();
@@ -105,8 +105,8 @@ pub(super) fn first_validity() -> Validity {
     authority::from_now(SystemClock::default().now().wall, authority::LIFETIME)
 }
 
-/// A CA and a server certificate for development.
-pub struct Pems {
+/// A new node's CA and server certificates and their keys, in PEM.
+pub struct TlsFiles {
     pub ca_cert: String,
     pub ca_key: Zeroizing<String>,
     /// The certificate of the server.
@@ -114,16 +114,16 @@ pub struct Pems {
     pub key: Zeroizing<String>,
 }
 
-impl Pems {
+impl TlsFiles {
     /// Makes a certificate for the node's own addresses and the issuer: P-256, valid for one year.
     ///
     /// # Errors
     /// An error of `rcgen`.
-    pub fn make(ca: &Authority, name: &str, settings: &Settings) -> Result<Pems, rcgen::Error> {
+    pub fn make(ca: &CertificateAuthority, name: &str, settings: &Settings) -> Result<TlsFiles, rcgen::Error> {
         let pair = authority::new_key()?;
         let cert = ca.issue(name, authority::hosts(settings), &pair, first_validity())?;
         let (ca_cert, ca_key) = (ca.certificate.clone(), ca.key());
-        Ok(Pems { ca_key, ca_cert, cert, key: Zeroizing::new(pair.serialize_pem()) })
+        Ok(TlsFiles { ca_key, ca_cert, cert, key: Zeroizing::new(pair.serialize_pem()) })
     }
 
     /// The four files in the directory `tls`, with their modes.
@@ -137,14 +137,20 @@ impl Pems {
     }
 }
 
-/// An entry that keeps a directory from becoming that of a new node. These do not count: `lost+found`, which ext4 makes in each volume, what an
-/// interrupted attempt left before there was an identity, and files with the names in `but_for`.
-pub fn in_the_way(dir: &Path, but_for: &[&str]) -> Option<PathBuf> {
+/// Finds an entry that prevents using a directory for a new node. It ignores `lost+found`, which ext4 creates in each
+/// volume, the remains of an attempt that was interrupted before it had an identity, and the names in `allowed`.
+pub fn conflicting_entry(dir: &Path, allowed: &[&str]) -> Option<PathBuf> {
     let entries = fs::read_dir(dir).ok()?;
     entries.flatten().map(|entry| entry.path()).find(|path| {
         let is_temporary = path.extension().is_some_and(|extension| extension == "new");
-        let is_known = ["lost+found"].iter().chain(but_for).any(|name| path.ends_with(name));
-        let is_begun = path.ends_with("tls") && path.is_dir() && in_the_way(path, &[]).is_none();
-        !is_temporary && !is_known && !is_begun
+        let is_known = ["lost+found"].iter().chain(allowed).any(|name| path.ends_with(name));
+        let is_empty_tls = path.ends_with("tls") && path.is_dir() && conflicting_entry(path, &[]).is_none();
+        !is_temporary && !is_known && !is_empty_tls
     })
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    DEFAULT_CLUSTER_NAME as CLUSTER, InitialConfig as Basics, TlsFiles as Pems, conflicting_entry as in_the_way,
+};

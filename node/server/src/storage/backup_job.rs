@@ -7,14 +7,14 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use symbolon_core::crypto::Crypto;
-use symbolon_core::replica::{Auditor, IdentityKeys};
+use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use symbolon_core::time::Wall;
 
 use crate::config::Settings;
 use crate::crypto::identity::ProtectionKey;
 use crate::crypto::password;
 use crate::storage::backup::destination::record_backup;
-use crate::storage::backup::{ArchiveWriter, Backup, DATABASE, FORMAT, Manifest, NodeFile, Seal, parts};
+use crate::storage::backup::{ArchiveWriter, Backup, BackupCipher, DATABASE, FORMAT, Manifest, NodeFile, node_files};
 use crate::storage::store;
 
 /// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes
@@ -81,9 +81,9 @@ impl<'a> BackupJob<'a> {
 
     /// Copies the database, while the node may be writing to it.
     pub fn snapshot(&self, made: Wall) -> Result<Snapshot, String> {
-        let auditor = Auditor::new(self.crypto.clone(), self.keys.clone());
-        let peers = store::copy(&self.settings.database(), &self.database, &auditor).map_err(explained)?;
-        let is_unconfirmed = store::is_unconfirmed(&self.database, self.keys.node()).map_err(explained)?;
+        let auditor = StoreVerifier::new(self.crypto.clone(), self.keys.clone());
+        let peers = store::copy(&self.settings.database(), &self.database, &auditor).map_err(explain_error)?;
+        let is_unconfirmed = store::is_unconfirmed(&self.database, self.keys.node()).map_err(explain_error)?;
         Ok(Snapshot { is_unconfirmed, made, peers })
     }
 
@@ -95,7 +95,8 @@ impl<'a> BackupJob<'a> {
     ) -> Result<(Manifest, Vec<NodeFile>), String> {
         let sealed = key.map(|_| password::new_derivation(self.crypto));
         let secret = key.zip(sealed.as_ref()).map(|(key, derivation)| key.derived(derivation));
-        let seal = secret.transpose().map_err(explained)?.map(|secret| Seal::new(self.crypto.clone(), secret));
+        let seal =
+            secret.transpose().map_err(explain_error)?.map(|secret| BackupCipher::new(self.crypto.clone(), secret));
         let manifest = Manifest {
             format: FORMAT,
             build: env!("CARGO_PKG_VERSION").to_owned(),
@@ -106,16 +107,21 @@ impl<'a> BackupJob<'a> {
             configuration: std::path::absolute(&self.settings.file).unwrap_or_else(|_| self.settings.file.clone()),
             sealed,
         };
-        let (included, omitted): (Vec<NodeFile>, Vec<NodeFile>) = parts(&manifest.configuration, self.settings)
+        let (included, omitted): (Vec<NodeFile>, Vec<NodeFile>) = node_files(&manifest.configuration, self.settings)
             .into_iter()
             .filter(|part| part.path.is_file())
             .partition(|part| seal.is_some() || !part.is_private);
-        self.write_archive(&manifest, &included, seal.as_ref()).map_err(explained)?;
+        self.write_archive(&manifest, &included, seal.as_ref()).map_err(explain_error)?;
         self.verify(&included, seal.as_ref())?;
         Ok((manifest, omitted))
     }
 
-    fn write_archive(&self, manifest: &Manifest, included: &[NodeFile], seal: Option<&Seal>) -> io::Result<()> {
+    fn write_archive(
+        &self,
+        manifest: &Manifest,
+        included: &[NodeFile],
+        seal: Option<&BackupCipher>,
+    ) -> io::Result<()> {
         self.archive.set_len(0)?;
         let mut writer = ArchiveWriter::begin(BufWriter::new(&self.archive), manifest, seal)?;
         for part in included {
@@ -129,21 +135,21 @@ impl<'a> BackupJob<'a> {
     }
 
     /// Reads the archive as `restore` will.
-    fn verify(&self, included: &[NodeFile], seal: Option<&Seal>) -> Result<(), String> {
-        let backup = Backup::read(&self.file).map_err(explained)?;
+    fn verify(&self, included: &[NodeFile], seal: Option<&BackupCipher>) -> Result<(), String> {
+        let backup = Backup::read(&self.file).map_err(explain_error)?;
         let names = included.iter().map(|part| part.name.as_str()).chain([DATABASE]);
         if !names.eq(backup.members.iter().map(|member| &*member.name)) {
             return Err(format!("{} changed during the backup: try again", self.file.display()));
         }
         for part in included {
-            let read = backup.bytes(&part.name, seal).map_err(explained)?;
+            let read = backup.bytes(&part.name, seal).map_err(explain_error)?;
             let is_same = fs::read(&part.path).is_ok_and(|now| read.is_some_and(|read| *read == now));
             // The peers file may grow at any time, when other members sign statements.
             if !is_same && part.path != self.settings.peers_file() {
                 return Err(format!("{} changed during the backup: try again", part.path.display()));
             }
         }
-        backup.extract(DATABASE, seal, &mut io::sink()).map_err(explained).map(drop)
+        backup.extract(DATABASE, seal, &mut io::sink()).map_err(explain_error).map(drop)
     }
 
     /// Copies the archive to a stream, and returns its size.
@@ -157,9 +163,9 @@ impl<'a> BackupJob<'a> {
     /// Moves the archive to its final name, and returns its size.
     pub fn finish(self, snapshot: &Snapshot, target: &Path) -> Result<u64, String> {
         let directory = target.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        fs::rename(&self.file, target).and_then(|()| File::open(directory)?.sync_all()).map_err(explained)?;
+        fs::rename(&self.file, target).and_then(|()| File::open(directory)?.sync_all()).map_err(explain_error)?;
         self.record(snapshot);
-        fs::metadata(target).map(|metadata| metadata.len()).map_err(explained)
+        fs::metadata(target).map(|metadata| metadata.len()).map_err(explain_error)
     }
 
     fn record(&self, snapshot: &Snapshot) {
@@ -180,7 +186,7 @@ impl Drop for BackupJob<'_> {
 }
 
 /// The message for a problem, with a hint if the disk is full.
-fn explained(problem: impl std::fmt::Display) -> String {
+fn explain_error(problem: impl std::fmt::Display) -> String {
     let mut message = problem.to_string();
     if ["disk is full", "No space left"].iter().any(|sign| message.contains(sign)) {
         message += "\nNo backup was written. Both the data directory and the destination require free space equal to \

@@ -15,8 +15,8 @@ use std::time::Duration;
 use serde::Serialize;
 use symbolon_core::crdt::Digest;
 use symbolon_core::replica::Fact;
-use symbolon_core::replica::recording::{Head, Line, VERSION, What};
-use symbolon_core::state::{Kind, View};
+use symbolon_core::replica::recording::{RecordedEvent, RecordingHeader, RecordingLine, VERSION};
+use symbolon_core::state::{CollectionInfo, View};
 use symbolon_core::time::Now;
 use tokio::sync::{Notify, watch};
 
@@ -26,31 +26,31 @@ use crate::runtime::ports::{Clock, Observer, Ports};
 use crate::runtime::shutdown::stopped;
 
 /// The maximum number of lines queued for the disk. If more pile up, the disk is too slow, and the recording stops.
-const QUEUE: usize = 8192;
+const QUEUE_CAPACITY: usize = 8192;
 /// The clocks of peers are recorded this often.
-const BEAT: Duration = Duration::from_secs(10);
+const PEER_CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 /// The node reads its clocks this often, to detect pauses and clock steps.
-const PULSE: Duration = Duration::from_millis(250);
+const CLOCK_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// A gap of this length between two clock readings is recorded as a pause of the process.
 const MIN_PAUSE_MS: u64 = 1500;
 /// A line is written at once if the wall clock moves by this much relative to the monotonic clock.
 const MIN_STEP_MS: u64 = 250;
-/// Refused frames of unknown senders are recorded at most this often, so that strangers cannot fill the file.
-const STRANGERS_MS: u64 = 1000;
+/// Rejected frames from unknown senders are recorded at most this often, so that they cannot fill the file.
+const UNKNOWN_SENDER_INTERVAL_MS: u64 = 1000;
 /// How long a stopping node waits for the last lines of the recording to be written.
-const MAX_END: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The recorded names of `put` and `remove` for each plain collection, such as `set_scope` and `remove_scope`.
-static PLAIN_NAMES: LazyLock<BTreeMap<&str, [String; 2]>> = LazyLock::new(|| {
+static CRUD_REQUEST_NAMES: LazyLock<BTreeMap<&str, [String; 2]>> = LazyLock::new(|| {
     let names = |noun: &str| ["set", "remove"].map(|verb| format!("{verb} {noun}").replace([' ', '-'], "_"));
-    Kind::plain().map(|(kind, plain)| (kind.name, names(plain.noun))).collect()
+    CollectionInfo::plain().map(|(kind, plain)| (kind.name, names(plain.noun))).collect()
 });
 
 /// A line with the timing fields that tell pauses from clock steps. Readers that do not know them ignore them.
 #[derive(Serialize)]
 struct TimedLine {
     #[serde(flatten)]
-    line: Line,
+    line: RecordingLine,
     /// The monotonic clock, which starts again with each process.
     monotonic_ms: u64,
     /// How long the process did not run just before this line.
@@ -65,10 +65,10 @@ pub struct Recording {
     /// The digest that was recorded last.
     digest: Mutex<Option<Digest>>,
     /// The latest clock reading. `None` while the node starts or stops, when gaps between readings are normal.
-    pulse: Mutex<Option<Now>>,
+    last_sample: Mutex<Option<Now>>,
     /// When a frame of an unknown sender was recorded last.
-    stranger_ms: AtomicU64,
-    is_over: AtomicBool,
+    unknown_sender_ms: AtomicU64,
+    is_stopped: AtomicBool,
     written: Arc<Notify>,
 }
 
@@ -83,11 +83,11 @@ impl Recording {
 
     /// Starts recording into this file and a second one beside it, which together hold at most `max_bytes`.
     pub fn begin(path: PathBuf, max_bytes: u64, clock: Arc<dyn Clock>) -> Arc<Recording> {
-        let (lines, queue) = sync_channel(QUEUE);
+        let (lines, queue) = sync_channel(QUEUE_CAPACITY);
         let written = Arc::new(Notify::new());
         let done = written.clone();
         let write = move || {
-            if let Err(problem) = Files::write(&path, max_bytes / 2, &queue) {
+            if let Err(problem) = RotatingWriter::write(&path, max_bytes / 2, &queue) {
                 tracing::warn!(
                     path = %path.display(),
                     %problem,
@@ -99,32 +99,40 @@ impl Recording {
         if let Err(problem) = thread::Builder::new().name("recording".into()).spawn(write) {
             tracing::warn!(%problem, "recording is disabled because its thread could not be started");
         }
-        let (digest, stranger_ms, is_over) = (Mutex::default(), AtomicU64::new(0), AtomicBool::new(false));
-        Arc::new(Recording { lines, clock, digest, pulse: Mutex::default(), stranger_ms, is_over, written })
+        let (digest, unknown_sender_ms, is_stopped) = (Mutex::default(), AtomicU64::new(0), AtomicBool::new(false));
+        Arc::new(Recording {
+            lines,
+            clock,
+            digest,
+            last_sample: Mutex::default(),
+            unknown_sender_ms,
+            is_stopped,
+            written,
+        })
     }
 
-    fn tell(&self, what: What) {
+    fn record(&self, what: RecordedEvent) {
         self.read_clocks(Some(what));
     }
 
     /// Reads the clocks and records `what`. Without `what`, writes a line only after a pause or a clock step.
-    fn read_clocks(&self, what: Option<What>) {
-        if self.is_over.load(Ordering::Relaxed) {
+    fn read_clocks(&self, what: Option<RecordedEvent>) {
+        if self.is_stopped.load(Ordering::Relaxed) {
             return;
         }
         // The lock also keeps the lines in the order of their times.
-        let mut pulse = self.pulse.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_sample = self.last_sample.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clock.now();
-        let before = pulse.as_mut().map_or(now, |before| std::mem::replace(before, now));
+        let before = last_sample.as_mut().map_or(now, |before| std::mem::replace(before, now));
         let elapsed_ms = now.tick.0.saturating_sub(before.tick.0);
         let paused_ms = (elapsed_ms >= MIN_PAUSE_MS).then_some(elapsed_ms);
         let is_stepped = now.wall.0.abs_diff(before.wall.0.saturating_add(elapsed_ms)) >= MIN_STEP_MS;
-        let notice = || (paused_ms.is_some() || is_stepped).then(|| What::Clocks(BTreeMap::new()));
+        let notice = || (paused_ms.is_some() || is_stepped).then(|| RecordedEvent::Clocks(BTreeMap::new()));
         let Some(what) = what.or_else(notice) else { return };
-        let line = TimedLine { line: Line { at: now.wall, what }, monotonic_ms: now.tick.0, paused_ms };
+        let line = TimedLine { line: RecordingLine { at: now.wall, what }, monotonic_ms: now.tick.0, paused_ms };
         let outcome = self.lines.try_send(line);
         if let Err(problem) = outcome {
-            self.is_over.store(true, Ordering::Relaxed);
+            self.is_stopped.store(true, Ordering::Relaxed);
             if let TrySendError::Full(_) = problem {
                 tracing::warn!("recording stopped because the disk is too slow; the node continues to run");
             }
@@ -132,50 +140,50 @@ impl Recording {
     }
 
     /// Records the clocks of peers, pauses and clock steps, until the node stops.
-    pub(crate) async fn keep_measuring(self: Arc<Self>, handle: Handle, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn monitor_clocks(self: Arc<Self>, handle: Handle, mut stop: watch::Receiver<bool>) {
         tokio::select! {
             () = stopped(&mut stop) => {}
             () = self.measure_peers(&handle) => {}
             () = self.watch_clocks() => {}
         }
-        *self.pulse.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.last_sample.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     async fn measure_peers(&self, handle: &Handle) {
         loop {
-            tokio::time::sleep(BEAT).await;
+            tokio::time::sleep(PEER_CLOCK_INTERVAL).await;
             let peers = handle.report().await.map(|stats| stats.peers).unwrap_or_default();
             let clocks = peers.into_iter().filter_map(|(node, peer)| Some((node, peer.clock_offset_ms?)));
-            self.tell(What::Clocks(clocks.collect::<BTreeMap<_, _>>()));
+            self.record(RecordedEvent::Clocks(clocks.collect::<BTreeMap<_, _>>()));
         }
     }
 
     async fn watch_clocks(&self) {
-        *self.pulse.lock().unwrap_or_else(PoisonError::into_inner) = Some(self.clock.now());
+        *self.last_sample.lock().unwrap_or_else(PoisonError::into_inner) = Some(self.clock.now());
         loop {
-            tokio::time::sleep(PULSE).await;
+            tokio::time::sleep(CLOCK_SAMPLE_INTERVAL).await;
             self.read_clocks(None);
         }
     }
 
     /// Records that the node has stopped, and waits briefly for that line to be written.
     pub async fn end(&self) {
-        self.tell(What::Stopped);
-        tokio::time::timeout(MAX_END, self.written.notified()).await.ok();
+        self.record(RecordedEvent::Stopped);
+        tokio::time::timeout(FLUSH_TIMEOUT, self.written.notified()).await.ok();
     }
 }
 
 impl Observer for Recording {
     fn booted(&self, view: &Arc<View>) {
         *self.digest.lock().unwrap_or_else(PoisonError::into_inner) = Some(view.cells.root());
-        self.tell(What::Recording(Head::of(view)));
+        self.record(RecordedEvent::Recording(RecordingHeader::of(view)));
     }
 
     fn published(&self, view: &Arc<View>) {
         let root = view.cells.root();
         let before = self.digest.lock().unwrap_or_else(PoisonError::into_inner).replace(root);
         if before != Some(root) {
-            self.tell(What::Digest(root.to_string()));
+            self.record(RecordedEvent::Digest(root.to_string()));
         }
     }
 
@@ -186,13 +194,13 @@ impl Observer for Recording {
         }
         if let Fact::Rejected { from: None, .. } = fact {
             let now_ms = self.clock.now().tick.0.max(1);
-            let last_ms = self.stranger_ms.load(Ordering::Relaxed);
-            if last_ms != 0 && now_ms < last_ms + STRANGERS_MS {
+            let last_ms = self.unknown_sender_ms.load(Ordering::Relaxed);
+            if last_ms != 0 && now_ms < last_ms + UNKNOWN_SENDER_INTERVAL_MS {
                 return;
             }
-            self.stranger_ms.store(now_ms, Ordering::Relaxed);
+            self.unknown_sender_ms.store(now_ms, Ordering::Relaxed);
         }
-        self.tell(What::Fact(with_collection(fact.clone())));
+        self.record(RecordedEvent::Fact(with_collection(fact.clone())));
     }
 }
 
@@ -200,7 +208,8 @@ impl Observer for Recording {
 fn with_collection(mut fact: Fact) -> Fact {
     if let Fact::Changed { request, subject, .. } = &mut fact
         && matches!(*request, "put" | "remove")
-        && let Some([set, remove]) = subject.split('/').next().and_then(|collection| PLAIN_NAMES.get(collection))
+        && let Some([set, remove]) =
+            subject.split('/').next().and_then(|collection| CRUD_REQUEST_NAMES.get(collection))
     {
         *request = if *request == "put" { set.as_str() } else { remove.as_str() };
     }
@@ -208,47 +217,49 @@ fn with_collection(mut fact: Fact) -> Fact {
 }
 
 /// The current recording file, and the header with which the next file must begin.
-struct Files<'a> {
+struct RotatingWriter<'a> {
     path: &'a Path,
     max_bytes: u64,
     file: File,
     bytes: u64,
-    head: Option<Head>,
+    head: Option<RecordingHeader>,
 }
 
-impl Files<'_> {
+impl RotatingWriter<'_> {
     /// Writes lines until the node has stopped.
     fn write(path: &Path, max_bytes: u64, lines: &Receiver<TimedLine>) -> io::Result<()> {
         let (file, bytes) = open(path)?;
-        let mut files = Files { path, max_bytes, file, bytes, head: None };
+        let mut writer = RotatingWriter { path, max_bytes, file, bytes, head: None };
         while let Ok(line) = lines.recv() {
-            files.put(&line)?;
-            if line.line.what == What::Stopped {
+            writer.append(&line)?;
+            if line.line.what == RecordedEvent::Stopped {
                 break;
             }
         }
         Ok(())
     }
 
-    fn put(&mut self, timed: &TimedLine) -> io::Result<()> {
+    fn append(&mut self, timed: &TimedLine) -> io::Result<()> {
         let line = &timed.line;
         match (&line.what, &mut self.head) {
-            (What::Recording(head), known) => *known = Some(Head { goes_on: true, ..head.clone() }),
-            (What::Digest(digest), Some(head)) => head.digest.clone_from(digest),
+            (RecordedEvent::Recording(head), known) => {
+                *known = Some(RecordingHeader { goes_on: true, ..head.clone() })
+            }
+            (RecordedEvent::Digest(digest), Some(head)) => head.digest.clone_from(digest),
             _ => {}
         }
         let mut text = serde_json::to_vec(timed)?;
         text.push(b'\n');
         if self.bytes + text.len() as u64 > self.max_bytes {
-            let mut former = OsString::from(self.path);
-            former.push(".1");
-            fs::rename(self.path, former)?;
+            let mut rotated = OsString::from(self.path);
+            rotated.push(".1");
+            fs::rename(self.path, rotated)?;
             (self.file, self.bytes) = open(self.path)?;
-            if let (false, Some(head)) = (matches!(line.what, What::Recording(_)), self.head.clone()) {
-                let line = Line { at: line.at, what: What::Recording(head) };
+            if let (false, Some(head)) = (matches!(line.what, RecordedEvent::Recording(_)), self.head.clone()) {
+                let line = RecordingLine { at: line.at, what: RecordedEvent::Recording(head) };
                 // The header is the first line after the pause, if there was one.
-                self.put(&TimedLine { line, ..*timed })?;
-                return self.put(&TimedLine { line: timed.line.clone(), paused_ms: None, ..*timed });
+                self.append(&TimedLine { line, ..*timed })?;
+                return self.append(&TimedLine { line: timed.line.clone(), paused_ms: None, ..*timed });
             }
         }
         self.bytes += text.len() as u64;

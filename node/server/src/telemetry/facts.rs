@@ -1,22 +1,22 @@
 //! Turns the facts that a replica reports into log lines and counters.
 
 use metrics::Counter;
-use symbolon_core::admin::{EndEverything, EndSession, EndSessions};
-use symbolon_core::ask::Question;
+use symbolon_core::admin::{EndSession, EndSessions, RevokeEverything};
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
-use symbolon_core::state::Unconfirmed;
+use symbolon_core::request::Question;
+use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
-use super::Meters;
+use super::Metrics;
 use super::outage::StoreOutage;
 use super::refusals::LoggedRefusals;
 use crate::date;
 
 /// Logs and counts facts.
-pub struct Facts {
+pub struct FactLogger {
     changes: Counter,
     merged_cells: Counter,
     learned: Counter,
@@ -25,16 +25,16 @@ pub struct Facts {
     restored: Counter,
     persist_errors: Counter,
     /// Counters of the sessions that were ended on this node, by the kind of request that ended them.
-    ended: [(&'static str, Counter); 3],
+    sessions_ended: [(&'static str, Counter); 3],
     refusals: LoggedRefusals,
     outage: StoreOutage,
 }
 
-impl Facts {
+impl FactLogger {
     /// Registers the counters with `meters`.
-    pub fn new(meters: &Meters) -> Facts {
+    pub fn new(meters: &Metrics) -> FactLogger {
         let ended = |(question, whose)| (question, meters.count("symbolon_sessions_ended_total", [("of", whose)]));
-        Facts {
+        FactLogger {
             changes: meters.counter("symbolon_changes_total"),
             merged_cells: meters.counter("symbolon_merged_cells_total"),
             learned: meters.counter("symbolon_learned_entries_total"),
@@ -42,8 +42,12 @@ impl Facts {
             impersonations: meters.counter("symbolon_impersonations_total"),
             restored: meters.counter("symbolon_restored_changes_total"),
             persist_errors: meters.counter("symbolon_persist_errors_total"),
-            ended: [(EndSession::NAME, "session"), (EndSessions::NAME, "user"), (EndEverything::NAME, "everybody")]
-                .map(ended),
+            sessions_ended: [
+                (EndSession::NAME, "session"),
+                (EndSessions::NAME, "user"),
+                (RevokeEverything::NAME, "everybody"),
+            ]
+            .map(ended),
             refusals: LoggedRefusals::default(),
             outage: StoreOutage::default(),
         }
@@ -65,9 +69,9 @@ impl Facts {
         self.outage.set(is_down);
     }
 
-    fn changed(&self, request: &str) {
+    fn count_change(&self, request: &str) {
         self.changes.increment(1);
-        if let Some((_, ended)) = self.ended.iter().find(|(question, _)| *question == request) {
+        if let Some((_, ended)) = self.sessions_ended.iter().find(|(question, _)| *question == request) {
             ended.increment(1);
         }
     }
@@ -77,7 +81,7 @@ impl Facts {
         match fact {
             Fact::Booted { incarnation, cells } => info!(incarnation = incarnation.0, cells, "booted"),
             Fact::Changed { actor, request, subject } => {
-                self.changed(request);
+                self.count_change(request);
                 info!(actor = %actor, request, subject, "changed");
             }
             Fact::CredentialsChanged { .. } => {}
@@ -92,9 +96,9 @@ impl Facts {
                 debug!(%from, entries, "received revocations");
             }
             Fact::Rejected { from, reason } => self.refusals.note(*from, *reason),
-            Fact::RoundFailed { with, reason } => debug!(%with, reason = why(*reason), "exchange failed"),
+            Fact::RoundFailed { with, reason } => debug!(%with, reason = failure_reason(*reason), "exchange failed"),
             Fact::PeerLost { peer, name, reason, silent_ms } => {
-                warn!(%peer, %name, reason = why(*reason), silent_s = silent_ms / 1000, "peer is unreachable");
+                warn!(%peer, %name, reason = failure_reason(*reason), silent_s = silent_ms / 1000, "peer is unreachable");
             }
             Fact::PeerBack { peer, name, away_ms } => {
                 info!(%peer, %name, away_s = away_ms / 1000, "peer is reachable again");
@@ -117,7 +121,7 @@ impl Facts {
                 let why = "the database was replaced with an older copy, or this node's identity is compromised";
                 warn!(%from, ops, why, "{words}");
             }
-            Fact::PutBack { made, is_alone } => begun_from_backup(*made, *is_alone),
+            Fact::PutBack { made, is_alone } => log_restore(*made, *is_alone),
             Fact::Unconfirmed { cause, is_alone } => log_unconfirmed(*cause, *is_alone),
             Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
             Fact::Impersonated { from, what } => {
@@ -132,7 +136,7 @@ impl Facts {
             Fact::Superseded { by, .. } => {
                 error!(by = by.0, "another process is running with this node's identity; stopping");
             }
-            Fact::Readiness { .. } if self.outage.is_on() => {}
+            Fact::Readiness { .. } if self.outage.is_down() => {}
             Fact::Readiness { reasons } if reasons.is_empty() => info!("ready"),
             Fact::Readiness { reasons } => warn!(reasons = reasons.join(", "), "not ready"),
             Fact::Apart { reason: Some(reason) } => {
@@ -145,7 +149,7 @@ impl Facts {
     }
 }
 
-fn begun_from_backup(made: Wall, is_alone: bool) {
+fn log_restore(made: Wall, is_alone: bool) {
     let since = date::date_time(made);
     match is_alone {
         true => warn!(
@@ -157,9 +161,9 @@ fn begun_from_backup(made: Wall, is_alone: bool) {
     }
 }
 
-fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
+fn log_unconfirmed(cause: RecoveryMark, is_alone: bool) {
     let remedy = match (cause, is_alone) {
-        (Unconfirmed::Joining, _) => {
+        (RecoveryMark::Joining, _) => {
             let remedy = "connect it to its peers with `symbolon node bootstrap`, or start a new cluster with \
                  `symbolon node accept-database`";
             return warn!(remedy, "this node has no users until it has synchronized with its cluster");
@@ -176,6 +180,6 @@ fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
 }
 
 /// The reason why an exchange failed.
-fn why(refusal: Option<Reject>) -> &'static str {
+fn failure_reason(refusal: Option<Reject>) -> &'static str {
     refusal.map_or("unreachable", Reject::name)
 }

@@ -8,26 +8,26 @@ use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
 use symbolon_core::time::Wall;
 
-use super::Meters;
+use super::Metrics;
 use super::meters::{METADATA, key};
 
 /// The last values read from the counters of one incarnation of the replica.
 #[derive(Default)]
 pub(super) struct CounterSnapshot {
-    began: Wall,
+    started_at: Wall,
     counts: BTreeMap<Key, u64>,
 }
 
-impl Meters {
+impl Metrics {
     /// Adds the increase of the replica's gossip counters since the last reading to the metrics.
     pub(super) fn gossip(&self, stats: &Stats) {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        if seen.began != stats.started_at {
-            *seen = CounterSnapshot { began: stats.started_at, counts: BTreeMap::new() };
+        let mut snapshot = self.last_snapshot.lock().unwrap_or_else(PoisonError::into_inner);
+        if snapshot.started_at != stats.started_at {
+            *snapshot = CounterSnapshot { started_at: stats.started_at, counts: BTreeMap::new() };
         }
         let mut count = |name, labels: &[(&'static str, &str)], value: u64| {
             let key = key(name, labels);
-            let before = seen.counts.insert(key.clone(), value).unwrap_or_default();
+            let before = snapshot.counts.insert(key.clone(), value).unwrap_or_default();
             self.recorder.register_counter(&key, &METADATA).increment(value.saturating_sub(before));
         };
         count("symbolon_gossip_rounds_completed_total", &[], stats.rounds_completed);

@@ -51,10 +51,10 @@ const ROUTES: [(Route, &str); 12] = [
 ];
 
 /// All metrics of one node.
-pub struct Meters {
+pub struct Metrics {
     pub(super) recorder: PrometheusRecorder,
     /// The replica's counters at the last reading.
-    pub(super) seen: Mutex<CounterSnapshot>,
+    pub(super) last_snapshot: Mutex<CounterSnapshot>,
     handle: PrometheusHandle,
     requests: [[OnceLock<Counter>; STATUSES.len()]; ROUTES.len()],
     latency: [Histogram; ROUTES.len()],
@@ -62,7 +62,7 @@ pub struct Meters {
 
 /// How busy the driver is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Load {
+pub struct DriverLoad {
     /// Inputs in the queue.
     pub queued: usize,
     /// Callers and peers that wait for an answer.
@@ -93,21 +93,22 @@ impl Route {
     }
 }
 
-impl Default for Meters {
-    fn default() -> Meters {
+impl Default for Metrics {
+    fn default() -> Metrics {
         let recorder = PrometheusBuilder::new().set_buckets(&BUCKETS).expect("there are buckets").build_recorder();
         let latency = ROUTES.map(|(_, name)| {
             let key = Key::from_parts("symbolon_request_duration_seconds", vec![Label::new("route", name)]);
             recorder.register_histogram(&key, &METADATA)
         });
         let handle = recorder.handle();
-        let meters = Meters { recorder, seen: Mutex::default(), handle, requests: Default::default(), latency };
-        meters.begin_at_zero();
+        let meters =
+            Metrics { recorder, last_snapshot: Mutex::default(), handle, requests: Default::default(), latency };
+        meters.init_counters();
         meters
     }
 }
 
-impl Meters {
+impl Metrics {
     /// A counter without labels.
     pub fn counter(&self, name: &'static str) -> Counter {
         self.recorder.register_counter(&Key::from_static_name(name), &METADATA)
@@ -180,13 +181,13 @@ impl Meters {
     }
 
     /// Sets the gauges for the size of the database and the free disk space.
-    pub fn room(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
+    pub fn disk_space(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
         self.gauge("symbolon_database_bytes", used_bytes as f64);
         self.gauge("symbolon_disk_free_bytes", free_bytes as f64);
     }
 
     /// Renders all metrics as Prometheus text. The gauges show the current state of the driver, the view and gossip.
-    pub fn render(&self, load: Load, view: &View, is_ready: bool, stats: Option<&Stats>) -> String {
+    pub fn render(&self, load: DriverLoad, view: &View, is_ready: bool, stats: Option<&Stats>) -> String {
         self.gauge("symbolon_queue_depth", load.queued as f64);
         self.gauge("symbolon_open_calls", load.calls as f64);
         self.gauge("symbolon_open_writes", load.writes as f64);

@@ -6,15 +6,19 @@
 
 mod facts;
 mod gossip;
+mod info_gauges;
 mod log;
 mod meters;
 mod outage;
-mod people;
-mod present;
 mod refusals;
+mod sign_ins;
 
-pub use facts::Facts;
+pub use facts::FactLogger;
+pub use info_gauges::InfoGauges;
 pub use log::{LogLevel, start as start_logging};
-pub use meters::{Load, Meters, Route};
-pub use people::{OK, SignInMethod};
-pub use present::Present;
+pub use meters::{DriverLoad, Metrics, Route};
+pub use sign_ins::{OK, SignInMethod};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DriverLoad as Load, FactLogger as Facts, InfoGauges as Present, Metrics as Meters};

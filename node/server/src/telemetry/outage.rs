@@ -17,29 +17,29 @@ pub(super) struct StoreOutage(Mutex<State>);
 #[derive(Default)]
 struct State {
     /// Whether no replica runs.
-    is_on: bool,
-    told: Option<LoggedFailure>,
+    is_down: bool,
+    last_logged: Option<LoggedFailure>,
 }
 
 struct LoggedFailure {
     problem: String,
     at: Instant,
-    left_out: u64,
+    suppressed: u64,
 }
 
 impl StoreOutage {
     /// Reports that the store failed, or cannot be reopened.
     pub(super) fn failed(&self, problem: &str) {
         let (mut state, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
-        let same = state.told.as_mut().filter(|told| told.problem == problem);
+        let same = state.last_logged.as_mut().filter(|logged| logged.problem == problem);
         let left_out = match same {
-            Some(told) if now.saturating_duration_since(told.at) < PERIOD => {
-                told.left_out += 1;
+            Some(logged) if now.saturating_duration_since(logged.at) < PERIOD => {
+                logged.suppressed += 1;
                 return;
             }
-            told => told.map_or(0, |told| told.left_out),
+            logged => logged.map_or(0, |logged| logged.suppressed),
         };
-        state.told = Some(LoggedFailure { problem: problem.to_owned(), at: now, left_out: 0 });
+        state.last_logged = Some(LoggedFailure { problem: problem.to_owned(), at: now, suppressed: 0 });
         match left_out {
             0 => error!(problem, "the store failed; changes are rejected until it recovers"),
             _ => error!(problem, attempts = left_out, "the store is still failing"),
@@ -47,16 +47,16 @@ impl StoreOutage {
     }
 
     /// Notes whether the replica is down.
-    pub(super) fn set(&self, is_on: bool) {
+    pub(super) fn set(&self, is_down: bool) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if std::mem::replace(&mut state.is_on, is_on) && !is_on {
-            state.told = None;
+        if std::mem::replace(&mut state.is_down, is_down) && !is_down {
+            state.last_logged = None;
             info!("the store has recovered");
         }
     }
 
     /// Whether the replica is down. Each attempt to start it then reports the same reasons why the node is not ready, which need no further lines.
-    pub(super) fn is_on(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_on
+    pub(super) fn is_down(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_down
     }
 }

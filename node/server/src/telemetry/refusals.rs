@@ -1,4 +1,4 @@
-//! Limits the log lines about refused frames, because those who send them could otherwise fill the disk.
+//! Rate-limits log messages about rejected frames, whose senders could otherwise fill the disk.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -14,9 +14,9 @@ const PERIOD: Duration = Duration::from_secs(60);
 
 /// Refusals that were logged lately, by sender and reason.
 #[derive(Default)]
-pub(super) struct LoggedRefusals(Mutex<BTreeMap<(Option<NodeId>, Reject), Logged>>);
+pub(super) struct LoggedRefusals(Mutex<BTreeMap<(Option<NodeId>, Reject), LogWindow>>);
 
-struct Logged {
+struct LogWindow {
     at: Instant,
     left_out: u64,
 }
@@ -29,7 +29,7 @@ impl LoggedRefusals {
             logged.left_out += 1;
             return;
         }
-        logged.insert((from, reason), Logged { at: Instant::now(), left_out: 0 });
+        logged.insert((from, reason), LogWindow { at: Instant::now(), left_out: 0 });
         match from {
             // Anyone can send unauthenticated frames. The metrics show how many there are.
             None => debug!(%reason, "unauthenticated frame rejected"),
@@ -44,7 +44,7 @@ impl LoggedRefusals {
             if now.saturating_duration_since(logged.at) < PERIOD {
                 return true;
             }
-            let Logged { left_out, .. } = std::mem::replace(logged, Logged { at: now, left_out: 0 });
+            let LogWindow { left_out, .. } = std::mem::replace(logged, LogWindow { at: now, left_out: 0 });
             match from {
                 _ if left_out == 0 => return false,
                 None => debug!(%reason, left_out, "more unauthenticated frames rejected (not logged individually)"),

@@ -5,10 +5,10 @@ use std::io::{IsTerminal, stderr, stdin};
 use std::path::{Path, PathBuf};
 
 use super::failed;
-use crate::cli::identity::given;
+use crate::cli::identity::existing_passphrase;
 use crate::cli::{Failure, variable};
 use symbolon_server::crypto::provider as crypto;
-use symbolon_server::storage::backup::{Backup, BackupError, IDENTITY, Seal};
+use symbolon_server::storage::backup::{Backup, BackupCipher, BackupError, IDENTITY};
 
 /// Whether this argument stands for a standard stream.
 pub(super) fn is_dash(path: &Path) -> bool {
@@ -31,7 +31,7 @@ pub(in crate::cli) fn open(
     file: &Path,
     key_file: Option<&Path>,
     near: Option<&Path>,
-) -> Result<(Backup, Option<Seal>), Failure> {
+) -> Result<(Backup, Option<BackupCipher>), Failure> {
     let prompt = format!("Passphrase for {}", name(file).display());
     let is_streamed = is_stdin(file);
     if is_streamed && stdin().is_terminal() {
@@ -40,9 +40,9 @@ pub(in crate::cli) fn open(
         return Err(Failure::Usage(problem.into()));
     }
     // The passphrase precedes the backup.
-    let first_line = key_file.filter(|path| is_dash(path)).map(|_| given(None, &prompt)).transpose()?;
+    let first_line = key_file.filter(|path| is_dash(path)).map(|_| existing_passphrase(None, &prompt)).transpose()?;
     let backup = if is_streamed { read_stdin(near)? } else { Backup::read(file).map_err(failed)? };
-    check_sealed(&backup)?;
+    check_encrypted(&backup)?;
     let Some(derivation) = &backup.manifest.sealed else { return Ok((backup, None)) };
     let key = match first_line {
         Some(key) => key,
@@ -51,9 +51,9 @@ pub(in crate::cli) fn open(
                            --key-file FILE, or pass --key-file - and send the passphrase as a line before the backup";
             return Err(Failure::Usage(problem.into()));
         }
-        None => given(key_file, &prompt)?,
+        None => existing_passphrase(key_file, &prompt)?,
     };
-    let seal = Seal::new(crypto::production(), key.derived(derivation).map_err(failed)?);
+    let seal = BackupCipher::new(crypto::production(), key.derived(derivation).map_err(failed)?);
     Ok((backup, Some(seal)))
 }
 
@@ -88,7 +88,7 @@ fn spool(near: Option<&Path>) -> Result<File, Failure> {
 }
 
 /// Refuses an unsealed archive with an identity, which would verify its own signature.
-fn check_sealed(backup: &Backup) -> Result<(), Failure> {
+fn check_encrypted(backup: &Backup) -> Result<(), Failure> {
     if backup.manifest.sealed.is_none() && backup.members.iter().any(|member| member.name == IDENTITY) {
         let problem = "the archive contains an identity but is not encrypted, so `symbolon backup` did not write it: \
          use another backup";

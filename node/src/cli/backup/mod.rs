@@ -15,7 +15,7 @@ use std::time::Duration;
 use symbolon_core::time::Wall;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::identity::{chosen, unlocked};
+use super::identity::{new_passphrase, with_identity_key};
 use super::{Failure, live, print, settings};
 use symbolon_server::crypto::identity::ProtectionKey;
 use symbolon_server::crypto::{identity, provider as crypto};
@@ -26,7 +26,7 @@ use symbolon_server::storage::backup::{Manifest, NodeFile};
 use symbolon_server::storage::backup_job::BackupJob;
 
 /// The name under which a backup for standard output is written and verified in the data directory.
-const STAGED: &str = "backup.tar";
+const STAGING_FILE: &str = "backup.tar";
 
 #[derive(clap::Args)]
 pub(super) struct BackupArgs {
@@ -57,14 +57,14 @@ impl BackupArgs {
     }
 }
 
-pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure> {
-    reach.require_local()?;
+pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), Failure> {
+    globals.require_local()?;
     if args.verify {
-        return verify::run(&args.file, args.key_file.as_deref(), reach);
+        return verify::run(&args.file, args.key_file.as_deref(), globals);
     }
-    let place = reach.place()?;
-    let settings = unlocked(settings(&place)?)?;
-    check_free(args)?;
+    let config_path = globals.config_path()?;
+    let settings = with_identity_key(settings(&config_path)?)?;
+    check_target(args)?;
     if !settings.database().exists() {
         let path = settings.database();
         return Err(Failure::Failed(format!(
@@ -76,26 +76,26 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
     let key = if args.without_identity { None } else { Some(passphrase(args)?) };
 
-    let target = if args.is_for_stdout() { settings.data_dir.join(STAGED) } else { args.file.clone() };
-    let temporary_files = remove_at_signals().map_err(failed)?;
+    let target = if args.is_for_stdout() { settings.data_dir.join(STAGING_FILE) } else { args.file.clone() };
+    let temporary_files = clean_up_on_signal().map_err(failed)?;
     let job = BackupJob::begin(&settings, &keys, &crypto, &target).map_err(failed)?;
     temporary_files.send(job.temporary_files()).unwrap_or_default();
     let snapshot = job.snapshot(SystemClock::default().now().wall).map_err(failed)?;
     if snapshot.is_unconfirmed {
         check_unconfirmed(args)?;
     }
-    let (manifest, left) = job.write(&snapshot, key.as_ref()).map_err(failed)?;
+    let (manifest, omitted) = job.write(&snapshot, key.as_ref()).map_err(failed)?;
     let length = if args.is_for_stdout() {
         let incomplete = |problem| Failure::Failed(format!("standard output: {problem}: the backup is incomplete"));
         job.send(&snapshot, &mut stdout().lock()).map_err(incomplete)?
     } else {
         job.finish(&snapshot, &target).map_err(failed)?
     };
-    tell(args, &manifest, &left, length, reach.json())
+    print_summary(args, &manifest, &omitted, length, globals.json())
 }
 
-/// Checks the target before anybody types a passphrase in vain.
-fn check_free(args: &BackupArgs) -> Result<(), Failure> {
+/// Validates the target before the passphrase is requested.
+fn check_target(args: &BackupArgs) -> Result<(), Failure> {
     if args.is_for_stdout() {
         let problem = "standard output is a terminal: redirect it to a file or a pipe, and do not pass -t to \
                        `kubectl exec` or `docker exec`";
@@ -139,7 +139,7 @@ fn check_unconfirmed(args: &BackupArgs) -> Result<(), Failure> {
 
 fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
     let key_file = args.key_file.as_deref().filter(|path| !input::is_dash(path));
-    chosen(key_file, "Passphrase for the backup").map_err(|failure| {
+    new_passphrase(key_file, "Passphrase for the backup").map_err(|failure| {
         match key_file.is_none() && !stdin().is_terminal() {
             true => Failure::Usage(format!(
                 "cannot use the passphrase from standard input: {}\n\
@@ -152,14 +152,14 @@ fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
 }
 
 /// Installs handlers for Ctrl-C and other signals that exit after removing the files sent to the returned channel.
-fn remove_at_signals() -> io::Result<mpsc::Sender<[PathBuf; 2]>> {
+fn clean_up_on_signal() -> io::Result<mpsc::Sender<[PathBuf; 2]>> {
     let (sender, receiver) = mpsc::channel::<[PathBuf; 2]>();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let inside = runtime.enter();
+    let guard = runtime.enter();
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut hangup = signal(SignalKind::hangup())?;
-    drop(inside);
-    let hear = move || {
+    drop(guard);
+    let handle_signal = move || {
         let number = runtime.block_on(async {
             tokio::select! {
                 _ = interrupt.recv() => SignalKind::interrupt(),
@@ -173,17 +173,17 @@ fn remove_at_signals() -> io::Result<mpsc::Sender<[PathBuf; 2]>> {
         // The exit code by which shells show that a signal ended a command.
         exit(128 + number.as_raw_value())
     };
-    thread::Builder::new().name("signals".into()).spawn(hear).map(|_| sender)
+    thread::Builder::new().name("signals".into()).spawn(handle_signal).map(|_| sender)
 }
 
-fn tell(
+fn print_summary(
     args: &BackupArgs,
     manifest: &Manifest,
-    left: &[NodeFile],
+    omitted: &[NodeFile],
     length: u64,
     is_json: bool,
 ) -> Result<(), Failure> {
-    let left: Vec<&str> = left.iter().map(|part| &*part.name).collect();
+    let omitted: Vec<&str> = omitted.iter().map(|part| &*part.name).collect();
     let file = if args.is_for_stdout() { "standard output".to_owned() } else { args.file.display().to_string() };
     let print = |text: &str| match args.is_for_stdout() {
         true => {
@@ -194,8 +194,9 @@ fn tell(
         false => print(text),
     };
     if is_json {
-        let told = serde_json::json!({ "file": args.file, "bytes": length, "left_out": left, "backup": manifest });
-        return print(&format!("{told:#}\n"));
+        let summary =
+            serde_json::json!({ "file": args.file, "bytes": length, "left_out": omitted, "backup": manifest });
+        return print(&format!("{summary:#}\n"));
     }
     let Manifest { name, node, .. } = manifest;
     let (made, size) = (date(manifest.made()), size(length));
@@ -206,13 +207,13 @@ fn tell(
         None => format!(
             "These files with private keys were omitted: {}. Restoring this backup requires the node's \
              directory, or another backup that includes the identity.",
-            left.join(", ")
+            omitted.join(", ")
         ),
     };
     print(&format!("Backed up node {name} ({node}) to {file} as of {made} ({size}, verified).\n{about}\n"))
 }
 
-/// A time, for people.
+/// Formats a timestamp for display.
 pub(super) fn date(at: Wall) -> String {
     date_time(at)
 }

@@ -7,13 +7,13 @@ use std::path::Path;
 use symbolon_core::replica::IdentityKeys;
 
 use super::{date, failed, input};
-use crate::cli::identity::unlocked;
+use crate::cli::identity::with_identity_key;
 use crate::cli::{Failure, live, print, settings};
 use symbolon_server::crypto::{identity, provider as crypto};
-use symbolon_server::storage::backup::{Backup, DATABASE, IDENTITY, Manifest, Seal};
+use symbolon_server::storage::backup::{Backup, BackupCipher, DATABASE, IDENTITY, Manifest};
 
-pub(super) fn run(file: &Path, key_file: Option<&Path>, reach: &live::Reach) -> Result<(), Failure> {
-    let (backup, seal) = input::open(file, key_file, reach.config())?;
+pub(super) fn run(file: &Path, key_file: Option<&Path>, globals: &live::GlobalArgs) -> Result<(), Failure> {
+    let (backup, seal) = input::open(file, key_file, globals.config())?;
     for member in &backup.members {
         backup.extract(&member.name, seal.as_ref(), &mut io::sink()).map_err(failed)?;
     }
@@ -21,13 +21,13 @@ pub(super) fn run(file: &Path, key_file: Option<&Path>, reach: &live::Reach) -> 
     if backup.members.iter().all(|member| member.name != DATABASE) {
         return Err(Failure::Failed(format!("{label} contains no database: use another backup")));
     }
-    let signer = archived_identity(&backup, seal.as_ref())?.or_else(|| local_identity(node, reach));
-    if signer.as_ref().is_some_and(|keys| !backup.is_by(&keys.gossip_key(), &crypto::production())) {
+    let signer = archived_identity(&backup, seal.as_ref())?.or_else(|| local_identity(node, globals));
+    if signer.as_ref().is_some_and(|keys| !backup.is_signed_by(&keys.gossip_key(), &crypto::production())) {
         return Err(Failure::Failed(format!(
             "{label} does not have a valid signature from node {name} ({node}), so it was modified: use another backup"
         )));
     }
-    if reach.json() {
+    if globals.json() {
         let report =
             serde_json::json!({ "file": file, "signature_verified": signer.is_some(), "backup": backup.manifest });
         return print(&format!("{report:#}\n"));
@@ -41,15 +41,15 @@ pub(super) fn run(file: &Path, key_file: Option<&Path>, reach: &live::Reach) -> 
 }
 
 /// The identity in a full backup; `None` if there is none, or if it has its own encryption key.
-fn archived_identity(backup: &Backup, seal: Option<&Seal>) -> Result<Option<IdentityKeys>, Failure> {
+fn archived_identity(backup: &Backup, seal: Option<&BackupCipher>) -> Result<Option<IdentityKeys>, Failure> {
     let bytes = backup.bytes(IDENTITY, seal).map_err(failed)?.filter(|bytes| !identity::is_protected_text(bytes));
     let keys = bytes.map(|bytes| identity::parse(Path::new(IDENTITY), &bytes, None, &crypto::production()));
     keys.transpose().map_err(failed)
 }
 
 /// The identity of the local node, if it is the node with this ID.
-fn local_identity(node: &str, reach: &live::Reach) -> Option<IdentityKeys> {
-    let settings = reach.place().and_then(|place| settings(&place)).and_then(unlocked).ok()?;
+fn local_identity(node: &str, globals: &live::GlobalArgs) -> Option<IdentityKeys> {
+    let settings = globals.config_path().and_then(|place| settings(&place)).and_then(with_identity_key).ok()?;
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production()).ok()?;
     (keys.node().to_string() == node).then_some(keys)
 }

@@ -10,9 +10,9 @@ use symbolon_core::state::{TokenGrant, TokenRole, TokenStatus};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, field};
-use super::{WaitArgs, all, change, change_or, made, span};
+use super::{WaitArgs, change, change_or, fetch_all, submit, time_args};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/tokens";
@@ -20,7 +20,7 @@ const PATH: &str = "/api/admin/tokens";
 #[derive(Subcommand)]
 pub(in crate::cli) enum TokenCommand {
     /// Create an API token. It is shown only once.
-    Create(Creation),
+    Create(CreateTokenArgs),
     /// List API tokens with their owner, role, expiry and status.
     List,
     /// Revoke an API token permanently.
@@ -42,7 +42,7 @@ pub(in crate::cli) enum TokenCommand {
 }
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Creation {
+pub(in crate::cli) struct CreateTokenArgs {
     /// The name that identifies the token in lists and in the audit log.
     name: String,
     /// The token's role.
@@ -52,7 +52,7 @@ pub(in crate::cli) struct Creation {
     #[arg(long, value_delimiter = ',', value_parser = TokenGrant::ALL.map(TokenGrant::name))]
     grant: Vec<String>,
     /// The token's lifetime, such as 12h or 30d, from 1m to 366d. Defaults to 90d.
-    #[arg(long, value_name = "DURATION", value_parser = span::parse_lifetime)]
+    #[arg(long, value_name = "DURATION", value_parser = time_args::parse_lifetime)]
     expires_in: Option<Duration>,
     /// The user who owns the token. Required on a node's host; with --url, defaults to the signed-in user.
     #[arg(long, value_name = "USER")]
@@ -78,16 +78,16 @@ impl TokenCommand {
     }
 }
 
-impl Creation {
+impl CreateTokenArgs {
     async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let Creation { name, role, grant, expires_in, owner, wait } = self;
-        if owner.is_none() && node.own().is_some() {
+        let CreateTokenArgs { name, role, grant, expires_in, owner, wait } = self;
+        if owner.is_none() && node.local_identity().is_some() {
             let why = "--owner is required on a node's host: name the user who is responsible for the token";
             return Err(Failure::Usage(why.into()));
         }
         let expires_in = expires_in.map(|lifetime| lifetime.as_secs());
         let body = json!(NewApiToken { name, role, grants: grant, expires_in, owner });
-        let applied = made(node, ("POST", PATH), Some(&body), &wait).await?;
+        let applied = submit(node, ("POST", PATH), Some(&body), &wait).await?;
         if node.json {
             show::json(&applied.reply.json)?;
         } else {
@@ -110,7 +110,7 @@ fn expiry(token: &ApiTokenInfo) -> String {
 }
 
 async fn list(node: &RemoteNode) -> Result<(), Failure> {
-    let mut tokens = all::<ApiTokenInfo>(node, "tokens").await?;
+    let mut tokens = fetch_all::<ApiTokenInfo>(node, "tokens").await?;
     tokens.sort_by(|(one, _), (other, _)| (&one.name, one.created).cmp(&(&other.name, other.created)));
     if node.json {
         return show::json(&tokens.into_iter().map(|(_, json)| json).collect());
@@ -132,7 +132,7 @@ async fn path_of(node: &RemoteNode, name: &str) -> Result<String, Failure> {
         None if name.starts_with(API_TOKEN_PREFIX) => "",
         None => name,
     };
-    let tokens = all::<ApiTokenInfo>(node, "tokens").await?;
+    let tokens = fetch_all::<ApiTokenInfo>(node, "tokens").await?;
     let named = || tokens.iter().map(|(token, _)| token).filter(|token| token.id == name || token.name == name);
     let active: Vec<&ApiTokenInfo> = named().filter(|token| token.status == TokenStatus::Active.name()).collect();
     if active.len() > 1 {

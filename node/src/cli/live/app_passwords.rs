@@ -7,7 +7,7 @@ use symbolon_core::login::is_app_password;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, field};
 use super::{WaitArgs, change};
 use crate::cli::Failure;

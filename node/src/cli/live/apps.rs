@@ -7,21 +7,21 @@ use serde_json::{Map, Value, json};
 use symbolon_api::clients::{ClientResponse, ClientSecret};
 use symbolon_core::state::AppProtocol;
 
+use super::connection::{GlobalArgs, RemoteNode, segment};
 use super::fields::FOR;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
-use super::reach::{Reach, RemoteNode, segment};
-use super::recipes::found;
-use super::settings::{common_values, notes, print_filled, print_settings, use_realm_urls};
-use super::{Applied, WaitArgs, change, clients, holders, made, show};
+use super::recipes::load_recipe;
+use super::settings::{common_values, print_filled, print_notes, print_settings, use_realm_urls};
+use super::{AppliedChange, WaitArgs, change, clients, replication_note, show, submit};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
+use symbolon_server::recipes::connect::{self, ConnectRequest, id_and_prefix, slug};
 use symbolon_server::recipes::protocols;
-use symbolon_server::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
-use symbolon_server::recipes::wanted::{self, WantedApp, of_suffix, slug};
-use symbolon_server::recipes::{Addresses, Filling, Recipe, Values, nearest};
+use symbolon_server::recipes::values::{self, RANDOM_KEY_PLACEHOLDER, SECRET_PLACEHOLDER, generic_settings, random};
+use symbolon_server::recipes::{Addresses, Recipe, RenderContext, Values, nearest};
 
 /// `recipe=none` connects an app without a recipe, even if a recipe of that name exists.
-pub(super) const WITHOUT: &str = "none";
+pub(super) const NO_RECIPE: &str = "none";
 
 const PROTOCOL_EXAMPLES: &str = "\
 Examples:
@@ -38,7 +38,7 @@ pub(in crate::cli) enum AppCommand {
     /// `symbolon recipe list` shows the apps that have a recipe. For any other OpenID Connect app, pass its
     /// redirect URI. To use another protocol, pass the field that selects it.
     #[command(after_help = PROTOCOL_EXAMPLES)]
-    Add(Add),
+    Add(AddAppArgs),
     /// Print the settings to enter in an app, without its client secret.
     Settings {
         /// The app's client ID or name.
@@ -55,7 +55,7 @@ pub(in crate::cli) enum AppCommand {
 
 /// A new app.
 #[derive(clap::Args)]
-pub(in crate::cli) struct Add {
+pub(in crate::cli) struct AddAppArgs {
     /// The app's name, from which its client ID is derived. The recipe with the same name is used, unless you pass
     /// recipe=NAME.
     pub(super) name: String,
@@ -72,18 +72,18 @@ pub(in crate::cli) struct Add {
 }
 
 impl AppCommand {
-    pub(super) async fn run(self, node: &RemoteNode, reach: &Reach) -> Result<(), Failure> {
+    pub(super) async fn run(self, node: &RemoteNode, globals: &GlobalArgs) -> Result<(), Failure> {
         match self {
-            AppCommand::Add(add) => add.run(node, reach).await,
+            AppCommand::Add(add) => add.run(node, globals).await,
             AppCommand::Logo(logo) => logo.run(node).await,
-            AppCommand::Settings { name, way } => settings(node, reach, &name, way).await,
+            AppCommand::Settings { name, way } => settings(node, globals, &name, way).await,
             AppCommand::Registered(clients::RegisteredClientCommand::Delete { id, wait }) => {
                 delete(node, &id, &wait).await
             }
             AppCommand::Registered(command) => {
-                if let Some(typed) = command.changed() {
-                    let id = clients::id_of(node, typed).await?;
-                    for same in further(node, &id).await?.iter().filter_map(|id| command.of_further(id)) {
+                if let Some(typed) = command.target_app() {
+                    let id = clients::resolve_id(node, typed).await?;
+                    for same in extra_clients(node, &id).await?.iter().filter_map(|id| command.for_extra_client(id)) {
                         same.run(node).await?;
                     }
                 }
@@ -93,15 +93,15 @@ impl AppCommand {
     }
 }
 
-impl Add {
-    async fn run(self, node: &RemoteNode, reach: &Reach) -> Result<(), Failure> {
+impl AddAppArgs {
+    async fn run(self, node: &RemoteNode, globals: &GlobalArgs) -> Result<(), Failure> {
         let (fields, addresses): (Vec<String>, Vec<String>) =
             self.more.iter().cloned().partition(|one| is_field(one));
         let (named, rest): (Vec<String>, Vec<String>) =
             fields.into_iter().partition(|one| one.starts_with("recipe="));
         let named = named.last().map(|field| field["recipe=".len()..].to_owned());
         let name = named.clone().unwrap_or_else(|| slug(&self.name));
-        let recipe = found(&name)?;
+        let recipe = load_recipe(&name)?;
         // An OpenID Connect recipe has precedence over another protocol's recipe of the same name.
         let by_recipe = || {
             // The URL that a SAML recipe asks for can have a path, like a redirect URI.
@@ -114,124 +114,129 @@ impl Add {
             clients::selected_protocol(&rest).or_else(|| by_recipe().map(|(protocol, _)| protocol))
         {
             let arguments =
-                AddArguments { recipe: named, addresses, fields: clients::known_fields().new_one(&rest)? };
-            return protocol_apps::add((node, reach), &self, protocol, arguments).await;
+                AddArguments { recipe: named, addresses, fields: clients::known_fields().parse_new(&rest)? };
+            return protocol_apps::add((node, globals), &self, protocol, arguments).await;
         }
-        if recipe.is_none() && named.is_some() && name != WITHOUT {
+        if recipe.is_none() && named.is_some() && name != NO_RECIPE {
             return Err(Failure::Usage(format!("recipe {name:?} not found: see `symbolon recipe list`")));
         }
-        let addresses = addresses.iter().map(|address| wanted::origin(address)).collect::<Result<Vec<String>, _>>();
+        let addresses = addresses.iter().map(|address| connect::origin(address)).collect::<Result<Vec<String>, _>>();
         let addresses = addresses.map_err(Failure::Usage)?;
         let (chosen, rest) = match &recipe {
-            Some(recipe) => choices(recipe, Values::new(), rest)?,
+            Some(recipe) => split_choices(recipe, Values::new(), rest)?,
             None => (Values::new(), rest),
         };
-        let mut typed = clients::known_fields().new_one(&rest)?;
+        let mut typed = clients::known_fields().parse_new(&rest)?;
         let id = typed.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
         let id = id.unwrap_or_else(|| slug(&self.name));
         let Some(recipe) = &recipe else {
-            return self.without_recipe(node, reach, id, typed, addresses).await;
+            return self.without_recipe(node, globals, id, typed, addresses).await;
         };
         check_addresses(recipe, &self.name, &addresses)?;
         recipe.check_way(self.way.as_deref()).map_err(Failure::Usage)?;
         let title = if slug(&self.name) == name { &recipe.title } else { &self.name };
-        self.by_recipe(node, reach, WantedApp { recipe, name, id, title, addresses, chosen, typed }).await
+        self.by_recipe(node, globals, ConnectRequest { recipe, name, id, title, addresses, chosen, typed }).await
     }
 
-    async fn by_recipe(&self, node: &RemoteNode, reach: &Reach, wanted: WantedApp<'_>) -> Result<(), Failure> {
-        let mut values = common_values(node, reach, &wanted.addresses).await?;
-        values.extend(wanted.chosen.clone());
+    async fn by_recipe(
+        &self,
+        node: &RemoteNode,
+        globals: &GlobalArgs,
+        request: ConnectRequest<'_>,
+    ) -> Result<(), Failure> {
+        let mut values = common_values(node, globals, &request.addresses).await?;
+        values.extend(request.chosen.clone());
         warn_of_loopback(&values);
-        let (mut came, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
-        for (suffix, profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
-            let (id, dot) = of_suffix(&wanted.id, &suffix);
+        let (mut outcome, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
+        for (suffix, profile) in request.profiles(&values).map_err(Failure::Usage)? {
+            let (id, prefix) = id_and_prefix(&request.id, &suffix);
             let (client, applied) = register(node, &id, profile, &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;
-            came = came.and(applied.replicated);
+            outcome = outcome.and(applied.replicated);
             unrestricted.extend(client.groups.is_none().then(|| id.clone()));
-            values.insert(format!("{dot}id"), id);
-            values.extend(client_secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
+            values.insert(format!("{prefix}id"), id);
+            values.extend(client_secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
             first.get_or_insert(client);
         }
-        for (group, body) in wanted.groups() {
+        for (group, body) in request.groups() {
             let path = format!("/api/admin/groups/{}", segment(group));
-            let saved = made(node, ("PUT", &path), Some(&body), &self.wait).await;
-            let Ok(Applied { receipt, replicated, .. }) = saved else {
-                came = came.and(saved.map(drop));
+            let saved = submit(node, ("PUT", &path), Some(&body), &self.wait).await;
+            let Ok(AppliedChange { receipt, replicated, .. }) = saved else {
+                outcome = outcome.and(saved.map(drop));
                 continue;
             };
-            came = came.and(replicated);
+            outcome = outcome.and(replicated);
             if receipt.changed && !node.json {
-                show::line(&format!("saved group {group}{}", holders(node, &receipt).await))?;
+                show::line(&format!("saved group {group}{}", replication_note(node, &receipt).await))?;
             }
         }
-        let admitted = wanted.recipe.admitted_groups(&wanted.chosen).filter(|_| !wanted.typed.contains_key(FOR));
+        let admitted = request.recipe.admitted_groups(&request.chosen).filter(|_| !request.typed.contains_key(FOR));
         let mut rule = first.and_then(|client| client.groups);
         if let Some(groups) = &admitted {
             for id in &unrestricted {
                 match restrict(node, id, groups, &self.wait).await {
                     Ok(Some(applied)) => {
-                        came = came.and(applied.replicated);
+                        outcome = outcome.and(applied.replicated);
                         rule.get_or_insert_with(|| groups.clone());
                     }
                     Ok(None) => {}
                     // The settings are still printed, because the secret cannot be shown again.
-                    Err(failure) => came = came.and(Err(failure)),
+                    Err(failure) => outcome = outcome.and(Err(failure)),
                 }
             }
         }
-        let filling = Filling { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
-        print_settings(node, reach, wanted.recipe, filling).await?;
+        let filling = RenderContext { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
+        print_settings(node, globals, request.recipe, filling).await?;
         if !node.json {
-            notes(node, reach, wanted.recipe, &wanted.id, &wanted.chosen).await?;
-            if !wanted.typed.contains_key(FOR) {
-                show::line(&for_whom(&wanted.id, rule, admitted.as_ref()))?;
+            print_notes(node, globals, request.recipe, &request.id, &request.chosen).await?;
+            if !request.typed.contains_key(FOR) {
+                show::line(&access_note(&request.id, rule, admitted.as_ref()))?;
             }
         }
-        came
+        outcome
     }
 
     /// Connects an app without a recipe, with the settings that most apps need.
     async fn without_recipe(
         &self,
         node: &RemoteNode,
-        reach: &Reach,
+        globals: &GlobalArgs,
         id: String,
         mut profile: Map<String, Value>,
         addresses: Vec<String>,
     ) -> Result<(), Failure> {
-        let ways: Vec<&String> = addresses.iter().filter(|address| has_path(address)).collect();
+        let redirect_uris: Vec<&String> = addresses.iter().filter(|address| has_path(address)).collect();
         let grants = profile.get("grant_types").and_then(Value::as_array);
         let uses_codes = grants.is_none_or(|grants| grants.contains(&json!("authorization_code")));
         if !profile.contains_key("redirect_uris") && uses_codes {
-            if !ways.is_empty() {
-                profile.insert("redirect_uris".into(), json!(ways));
+            if !redirect_uris.is_empty() {
+                profile.insert("redirect_uris".into(), json!(redirect_uris));
             } else if !profile.contains_key("grant_types") {
-                return Err(self.unknown());
+                return Err(self.no_recipe_error());
             }
         }
         check_no_format(&id, self.way.as_deref())?;
-        let mut values = common_values(node, reach, &addresses).await?;
+        let mut values = common_values(node, globals, &addresses).await?;
         warn_of_loopback(&values);
         profile.entry("client_name").or_insert_with(|| json!(self.name));
         let names_rule = profile.contains_key(FOR);
-        wanted::with_defaults(&mut profile, &values);
+        connect::with_defaults(&mut profile, &values);
         let (client, applied) = register(node, &id, profile, &self.wait).await?;
         let ClientSecret { client_secret, .. } = applied.reply.decode()?;
         values.insert("id".into(), id.clone());
         values.extend(client_secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-        print_filled(node, &values, None, &[general(&values, &applied.reply.json)])?;
+        print_filled(node, &values, None, &[generic_settings(&values, &applied.reply.json)])?;
         if !node.json && !names_rule && client.groups.is_some() {
-            eprintln!("{}", for_whom(&id, client.groups, None));
+            eprintln!("{}", access_note(&id, client.groups, None));
         }
         applied.replicated
     }
 
-    fn unknown(&self) -> Failure {
+    fn no_recipe_error(&self) -> Failure {
         let name = &self.name;
-        let meant = nearest(&slug(name)).map(|known| format!(" (did you mean {known}?)")).unwrap_or_default();
+        let hint = nearest(&slug(name)).map(|known| format!(" (did you mean {known}?)")).unwrap_or_default();
         Failure::Usage(format!(
-            "no recipe found for {name}{meant}: pass the redirect URI from the app's documentation, as \
+            "no recipe found for {name}{hint}: pass the redirect URI from the app's documentation, as \
              in `symbolon app add {name} https://app.example/callback`, or \
              grant_types=client_credentials for a service without users; for an app without OpenID Connect, see \
              `symbolon app add --help`"
@@ -246,10 +251,10 @@ fn has_path(address: &str) -> bool {
 /// Whether the arguments describe an OAuth client, although the app is named like a recipe of another protocol.
 fn is_oauth(fields: &[String], addresses: &[String], names_recipe: bool) -> bool {
     let has_grants = |field: &String| {
-        let typed = clients::known_fields().new_one(std::slice::from_ref(field)).unwrap_or_default();
+        let typed = clients::known_fields().parse_new(std::slice::from_ref(field)).unwrap_or_default();
         typed.contains_key("redirect_uris") || typed.contains_key("grant_types")
     };
-    let is_redirect_uri = |address: &String| wanted::origin(address).is_ok_and(|address| has_path(&address));
+    let is_redirect_uri = |address: &String| connect::origin(address).is_ok_and(|address| has_path(&address));
     !names_recipe && (fields.iter().any(has_grants) || addresses.iter().any(is_redirect_uri))
 }
 
@@ -267,11 +272,11 @@ pub(super) async fn register(
     id: &str,
     mut profile: Map<String, Value>,
     wait: &WaitArgs,
-) -> Result<(ClientResponse, Applied), Failure> {
+) -> Result<(ClientResponse, AppliedChange), Failure> {
     profile.insert("client_id".into(), json!(id));
     let recipe = if profile.contains_key("recipe") { format!(" recipe={id}") } else { String::new() };
     let endpoint = ("POST", "/api/admin/clients");
-    let registered = made(node, endpoint, Some(&Value::Object(profile)), wait).await;
+    let registered = submit(node, endpoint, Some(&Value::Object(profile)), wait).await;
     let applied = registered.map_err(|failure| match failure {
         Failure::Failed(message) if is_duplicate(&message) => Failure::Failed(format!(
             "{message}; choose a different name, for example: symbolon app add {id}-2 …{recipe}"
@@ -279,7 +284,7 @@ pub(super) async fn register(
         other => other,
     })?;
     if !node.json {
-        show::line(&format!("registered {id}{}", holders(node, &applied.receipt).await))?;
+        show::line(&format!("registered {id}{}", replication_note(node, &applied.receipt).await))?;
     }
     let client = applied.reply.decode()?;
     clients::warn(node, &client).await;
@@ -295,9 +300,9 @@ async fn restrict(
     id: &str,
     groups: &BTreeSet<String>,
     wait: &WaitArgs,
-) -> Result<Option<Applied>, Failure> {
+) -> Result<Option<AppliedChange>, Failure> {
     let path = format!("/api/admin/clients/{}", segment(id));
-    match made(node, ("PATCH", &path), Some(&json!({ FOR: groups })), wait).await {
+    match submit(node, ("PATCH", &path), Some(&json!({ FOR: groups })), wait).await {
         Err(Failure::Failed(problem)) if problem.starts_with("for: ") => {
             let groups = Vec::from_iter(groups.iter().cloned()).join(",");
             eprintln!(
@@ -315,40 +320,43 @@ fn is_duplicate(message: &str) -> bool {
     message.contains("already exists") || message.contains("exists already")
 }
 
-/// The further clients that the recipe of an app registered.
-async fn further(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
+/// The IDs of the additional clients that an app's recipe registered.
+async fn extra_clients(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
     let client: ClientResponse = node.get(&path(id)).await?;
-    let recipe =
-        client.recipe.as_ref().and_then(|chosen| chosen.get("recipe")).and_then(|name| found(name).ok().flatten());
+    let recipe = client
+        .recipe
+        .as_ref()
+        .and_then(|chosen| chosen.get("recipe"))
+        .and_then(|name| load_recipe(name).ok().flatten());
     let suffixes = recipe.iter().flat_map(|recipe| &recipe.client).map(|client| client.suffix.as_str());
-    let mut there = Vec::new();
+    let mut existing = Vec::new();
     for id in suffixes.filter(|suffix| !suffix.is_empty()).map(|suffix| format!("{id}-{suffix}")) {
         if node.ask(("GET", &path(&id)), None).await.is_ok() {
-            there.push(id);
+            existing.push(id);
         }
     }
-    Ok(there)
+    Ok(existing)
 }
 
 /// Deletes an app, with the further clients that its recipe registered.
 async fn delete(node: &RemoteNode, id: &str, wait: &WaitArgs) -> Result<(), Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
-    for further in further(node, id).await? {
-        change(node, ("DELETE", &path(&further)), None, wait, &format!("deleted {further}")).await?;
+    for extra in extra_clients(node, id).await? {
+        change(node, ("DELETE", &path(&extra)), None, wait, &format!("deleted {extra}")).await?;
     }
     change(node, ("DELETE", &path(id)), None, wait, &format!("deleted {id}")).await.map(drop)
 }
 
-async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<String>) -> Result<(), Failure> {
-    let name = &*clients::id_of(node, name).await?;
+async fn settings(node: &RemoteNode, globals: &GlobalArgs, name: &str, way: Option<String>) -> Result<(), Failure> {
+    let name = &*clients::resolve_id(node, name).await?;
     let reply = node.ask(("GET", &format!("/api/admin/clients/{}", segment(name))), None).await?;
     let client: ClientResponse = reply.decode()?;
     let mut chosen: Values = client.recipe.unwrap_or_default();
     let has_secret = client.token_endpoint_auth_method.starts_with("client_secret");
     if has_secret {
         eprintln!(
-            "symbolon: the client secret cannot be shown again, so {NO_SECRET} appears in its place; to \
+            "symbolon: the client secret cannot be shown again, so {SECRET_PLACEHOLDER} appears in its place; to \
              generate a new one, run `symbolon app secret {name}`"
         );
     }
@@ -356,35 +364,41 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
     let unknown = || Failure::Failed(format!("this version of Symbolon does not support the protocol of {name}"));
     let protocol = protocol.ok_or_else(unknown)?;
     if protocol != AppProtocol::OpenId {
-        let app =
-            RegisteredApp { id: name, protocol, response: &reply.json, secret: has_secret.then_some(NO_SECRET) };
+        let app = RegisteredApp {
+            id: name,
+            protocol,
+            response: &reply.json,
+            secret: has_secret.then_some(SECRET_PLACEHOLDER),
+        };
         // Notes go to standard error, so that the output can be redirected to a configuration file.
-        app.print(node, reach, way.as_deref()).await?.iter().for_each(|note| eprintln!("* {note}"));
+        app.print(node, globals, way.as_deref()).await?.iter().for_each(|note| eprintln!("* {note}"));
         return Ok(());
     }
     let addresses = chosen.remove("address").unwrap_or_default();
     let addresses: Vec<String> = addresses.split_whitespace().map(str::to_owned).collect();
-    let mut values = common_values(node, reach, &addresses).await?;
+    let mut values = common_values(node, globals, &addresses).await?;
     use_realm_urls(node, &reply.json, &mut values).await?;
     let Some(recipe) = chosen.remove("recipe") else {
         check_no_format(name, way.as_deref())?;
         values.insert("id".into(), name.to_owned());
-        values.extend(has_secret.then(|| ("secret".to_owned(), NO_SECRET.to_owned())));
-        return print_filled(node, &values, None, &[general(&values, &reply.json)]);
+        values.extend(has_secret.then(|| ("secret".to_owned(), SECRET_PLACEHOLDER.to_owned())));
+        return print_filled(node, &values, None, &[generic_settings(&values, &reply.json)]);
     };
-    let recipe =
-        found(&recipe)?.ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
-    let (chosen, _) = choices(&recipe, chosen, Vec::new())?;
+    let recipe = load_recipe(&recipe)?
+        .ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
+    let (chosen, _) = split_choices(&recipe, chosen, Vec::new())?;
     values.extend(chosen);
-    values.extend(values::shown_once(&recipe, name));
+    values.extend(values::redacted_values(&recipe, name));
     if recipe.setting.iter().any(|setting| setting.text.contains("<<random>>")) {
-        eprintln!("symbolon: {NO_RANDOM} is a placeholder; keep the random key that the app already uses");
+        eprintln!(
+            "symbolon: {RANDOM_KEY_PLACEHOLDER} is a placeholder; keep the random key that the app already uses"
+        );
     }
-    print_settings(node, reach, &recipe, Filling { values, way, ..Filling::default() }).await
+    print_settings(node, globals, &recipe, RenderContext { values, way, ..RenderContext::default() }).await
 }
 
 /// Splits the arguments into the values of a recipe's roles and parameters, and the remaining fields.
-fn choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Result<(Values, Vec<String>), Failure> {
+fn split_choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Result<(Values, Vec<String>), Failure> {
     let is_known = |name: &str| recipe.ask.contains_key(name) || recipe.role.iter().any(|role| role.name == name);
     let mut rest = Vec::new();
     for field in fields {
@@ -396,8 +410,8 @@ fn choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Result<(
     for role in &recipe.role {
         let group = chosen.entry(role.name.clone()).or_insert_with(|| role.group.clone());
         if role.fixed && *group != role.group {
-            let right = format!("{} requires the group name {} for this role", recipe.title, role.group);
-            return Err(Failure::Usage(format!("{}={group}: {right}", role.name)));
+            let message = format!("{} requires the group name {} for this role", recipe.title, role.group);
+            return Err(Failure::Usage(format!("{}={group}: {message}", role.name)));
         }
     }
     for (name, ask) in &recipe.ask {
@@ -414,7 +428,7 @@ fn check_addresses(recipe: &Recipe, name: &str, addresses: &[String]) -> Result<
         return Ok(());
     }
     let more = recipe.required();
-    let right = match recipe.addresses {
+    let message = match recipe.addresses {
         Addresses::None => format!("{} does not accept a URL: symbolon app add {name}{more}", recipe.title),
         Addresses::One => {
             format!(
@@ -428,7 +442,7 @@ fn check_addresses(recipe: &Recipe, name: &str, addresses: &[String]) -> Result<
             recipe.title
         ),
     };
-    Err(Failure::Usage(right))
+    Err(Failure::Usage(message))
 }
 
 /// Warns about an issuer at `localhost` for an app on another machine. The app's server requests tokens from the issuer, and `localhost` would lead
@@ -446,14 +460,14 @@ fn warn_of_loopback(values: &Values) {
     }
 }
 
-/// Whether an argument is name=value. Addresses may have = in them, but behind a colon.
+/// Whether an argument has the form name=value. A URL may also contain `=`, but only after a colon or slash.
 fn is_field(typed: &str) -> bool {
     typed.split_once('=').is_some_and(|(name, _)| !name.contains(['/', ':']))
 }
 
-/// Says who may use a new app for which nobody named groups. It keeps the rule of a deleted app that had its id.
-/// `admitted` has the groups of its recipe's default rule.
-pub(super) fn for_whom(id: &str, groups: Option<BTreeSet<String>>, admitted: Option<&BTreeSet<String>>) -> String {
+/// Describes who may use a new app for which no groups were specified. It inherits the rule of a deleted app with the
+/// same ID. `admitted` has the groups of its recipe's default rule.
+pub(super) fn access_note(id: &str, groups: Option<BTreeSet<String>>, admitted: Option<&BTreeSet<String>>) -> String {
     let is_default = groups.as_ref() == admitted;
     let groups = groups.map(Vec::from_iter);
     let who = match groups.as_deref() {

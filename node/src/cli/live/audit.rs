@@ -1,4 +1,4 @@
-//! `symbolon audit`: who did what, on all nodes.
+//! `symbolon audit`: searches or follows the audit logs of all nodes.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -9,19 +9,19 @@ use symbolon_api::audit::{AuditGap, AuditLine, AuditLog, AuditQuery, GapKind};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::reach::{RemoteNode, now};
+use super::connection::{RemoteNode, now};
 use super::show::{self, column, field};
-use super::{query_string, span};
+use super::{query_string, time_args};
 use crate::cli::Failure;
 
 /// The pause between two requests for new audit lines.
-const PAUSE: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How late a new audit line may appear, in seconds: it has to be written to a disk, and the clocks of nodes differ.
-const LATE_S: u64 = 15;
+const MAX_LAG_S: u64 = 15;
 /// The maximum number of audit lines that one poll fetches.
-const MAX_NEW: u32 = 1000;
+const MAX_PER_POLL: u32 = 1000;
 /// The most entries that a node returns for one request.
-const PAGE: usize = 1000;
+const PAGE_SIZE: usize = 1000;
 /// The greatest `--limit`.
 const MAX_LIMIT: i64 = 500_000;
 /// How far back `--follow` looks for the entries of a node that was unreachable, in seconds.
@@ -47,10 +47,10 @@ pub(in crate::cli) struct AuditArgs {
     failures: bool,
     /// Show only entries since this time: a duration such as 30m, 24h or 7d, a date such as 2026-11-06, or a time
     /// such as 2026-11-06T08:30. Times are in UTC. A number without a unit means hours.
-    #[arg(long, value_name = "TIME", value_parser = span::parse_since)]
+    #[arg(long, value_name = "TIME", value_parser = time_args::parse_since)]
     since: Option<Duration>,
     /// Show only entries before this time, written as for --since. A date includes that whole day.
-    #[arg(long = "until", value_name = "TIME", value_parser = span::parse_until_s, conflicts_with = "follow")]
+    #[arg(long = "until", value_name = "TIME", value_parser = time_args::parse_until_s, conflicts_with = "follow")]
     until_s: Option<u64>,
     /// The maximum number of entries. The most recent ones are shown.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=MAX_LIMIT))]
@@ -67,11 +67,11 @@ pub(in crate::cli) struct AuditArgs {
 }
 
 /// Audit lines, oldest first and each with its original JSON, and messages about the lines that are missing.
-type Read = (Vec<(AuditLine, Value)>, Vec<String>);
+type EntriesAndWarnings = (Vec<(AuditLine, Value)>, Vec<String>);
 
 impl AuditArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
-        let since = self.since.map(span::ago_s);
+        let since = self.since.map(time_args::ago_s);
         if since.zip(self.until_s).is_some_and(|(since, until)| since >= until) {
             return Err(Failure::Usage("--since must be earlier than --until".into()));
         }
@@ -79,7 +79,7 @@ impl AuditArgs {
             return self.follow(node, since).await;
         }
         let (lines, silent) = self.read(node, since, self.limit).await?;
-        silent.iter().for_each(|sentence| eprintln!("symbolon: {sentence}"));
+        silent.iter().for_each(|message| eprintln!("symbolon: {message}"));
         if node.json {
             return show::json(&lines.into_iter().map(|(_, json)| json).collect());
         }
@@ -88,11 +88,11 @@ impl AuditArgs {
         if !self.here {
             columns.insert(1, column("node", "where"));
         }
-        show::table(&columns, &lines.into_iter().map(in_words).collect::<Vec<_>>())
+        show::table(&columns, &lines.into_iter().map(display_row).collect::<Vec<_>>())
     }
 
-    /// Asks for the latest lines.
-    async fn read(&self, node: &RemoteNode, since: Option<u64>, limit: u32) -> Result<Read, Failure> {
+    /// Fetches the latest entries.
+    async fn read(&self, node: &RemoteNode, since: Option<u64>, limit: u32) -> Result<EntriesAndWarnings, Failure> {
         let limit = limit as usize;
         let nodes = (!self.here).then(|| self.node.as_deref().unwrap_or("all").to_owned());
         let query = AuditQuery {
@@ -103,33 +103,33 @@ impl AuditArgs {
             user: self.user.clone(),
             failures: self.failures.then_some(true),
             // Older nodes do not link to a next page, so one more entry shows that the log continues.
-            limit: Some((limit + 1).min(PAGE)),
+            limit: Some((limit + 1).min(PAGE_SIZE)),
             nodes,
             ..AuditQuery::default()
         };
         let fetch = async |query: &str| node.ask(("GET", &format!("/api/admin/audit?{query}")), None).await;
-        let warning = |name: &str, why: &str| {
-            let (name, why) = (show::printable(name), show::printable(why));
-            format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {why}")
+        let warning = |name: &str, reason: &str| {
+            let (name, reason) = (show::printable(name), show::printable(reason));
+            format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {reason}")
         };
         let mut silent = Vec::new();
         let mut reply = match fetch(&query_string(&query)).await {
-            Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
+            Err(Failure::Failed(reason)) if reason.contains("unknown field `nodes`") && self.node.is_none() => {
                 silent.push(warning("the other nodes", "this node runs an older version"));
                 fetch(&query_string(&AuditQuery { nodes: None, ..query })).await?
             }
-            Err(Failure::Failed(why)) if self.failures && why.contains("unknown field `failures`") => {
-                let why = "this node runs an older version that does not support --failures: use an upgraded node";
-                return Err(Failure::Failed(why.into()));
+            Err(Failure::Failed(reason)) if self.failures && reason.contains("unknown field `failures`") => {
+                let reason = "this node runs an older version that does not support --failures: use an upgraded node";
+                return Err(Failure::Failed(reason.into()));
             }
-            Err(Failure::Failed(why)) if why.contains("user: unknown query parameter") => {
-                let why = "this node runs an older version that does not support --user: use an upgraded node";
-                return Err(Failure::Failed(why.into()));
+            Err(Failure::Failed(reason)) if reason.contains("user: unknown query parameter") => {
+                let reason = "this node runs an older version that does not support --user: use an upgraded node";
+                return Err(Failure::Failed(reason.into()));
             }
             reply => reply?,
         };
         let (mut lines, mut gaps) = (Vec::new(), Vec::new());
-        let is_cut = loop {
+        let is_truncated = loop {
             let log: AuditLog<Value> = reply.decode()?;
             silent.extend(log.silent.iter().flatten().map(|node| warning(&node.name, &node.why)));
             let older =
@@ -140,14 +140,14 @@ impl AuditArgs {
             lines.extend(reply.items("lines")?);
             match log.next.as_deref().and_then(|next| next.split_once('?')) {
                 Some((_, query)) if lines.len() <= limit => reply = fetch(query).await?,
-                _ => break lines.len() > limit || log.lines.len() == PAGE,
+                _ => break lines.len() > limit || log.lines.len() == PAGE_SIZE,
             }
         };
         lines.truncate(limit);
         silent.extend(gaps.iter().map(describe_gap));
         silent.sort_unstable();
         silent.dedup();
-        if is_cut {
+        if is_truncated {
             let shown = lines.len();
             silent.push(format!("only the latest {shown} entries are shown: for older ones, use --limit or --until"));
         }
@@ -160,25 +160,25 @@ impl AuditArgs {
 
     /// Prints the existing audit lines, then new ones as they appear, each only once.
     async fn follow(&self, node: &RemoteNode, since: Option<u64>) -> Result<(), Failure> {
-        let mut from = now().seconds().saturating_sub(LATE_S);
+        let mut from = now().seconds().saturating_sub(MAX_LAG_S);
         // Lines that exist already are not new, even if the limit keeps them out of the first output.
-        let (there, _) = self.read(node, Some(from), MAX_NEW).await?;
+        let (existing, _) = self.read(node, Some(from), MAX_PER_POLL).await?;
         let (mut lines, mut now_silent) = self.read(node, since, self.limit).await?;
-        let mut told: BTreeSet<_> = there.iter().map(key).collect();
+        let mut printed: BTreeSet<_> = existing.iter().map(key).collect();
         for line in &lines {
-            told.remove(&key(line));
+            printed.remove(&key(line));
         }
         let (mut silent, mut complete_until) = (Vec::new(), from);
         loop {
-            for sentence in now_silent.iter().filter(|sentence| !silent.contains(*sentence)) {
-                eprintln!("symbolon: {sentence}");
+            for message in now_silent.iter().filter(|message| !silent.contains(*message)) {
+                eprintln!("symbolon: {message}");
             }
             silent = now_silent;
             for line in lines {
-                if !told.insert(key(&line)) {
+                if !printed.insert(key(&line)) {
                     continue;
                 }
-                let text = if node.json { line.1.to_string() } else { on_one_line(line) };
+                let text = if node.json { line.1.to_string() } else { format_line(line) };
                 if writeln!(std::io::stdout().lock(), "{text}").is_err() {
                     return Ok(()); // Nobody reads on.
                 }
@@ -187,10 +187,10 @@ impl AuditArgs {
                 complete_until = from;
             }
             complete_until = complete_until.max(from.saturating_sub(MAX_OUTAGE_S));
-            told.retain(|(at_ms, _)| at_ms / 1000 + 2 * LATE_S > complete_until);
-            tokio::time::sleep(PAUSE).await;
-            from = now().seconds().saturating_sub(LATE_S);
-            (lines, now_silent) = self.read(node, Some(from), MAX_NEW).await?;
+            printed.retain(|(at_ms, _)| at_ms / 1000 + 2 * MAX_LAG_S > complete_until);
+            tokio::time::sleep(POLL_INTERVAL).await;
+            from = now().seconds().saturating_sub(MAX_LAG_S);
+            (lines, now_silent) = self.read(node, Some(from), MAX_PER_POLL).await?;
             // A node that has returned may have entries from the whole outage.
             if has_returned(&silent, &now_silent) {
                 (lines, now_silent) = self.read(node, Some(complete_until), MAX_LIMIT as u32).await?;
@@ -240,9 +240,9 @@ fn key((line, json): &(AuditLine, Value)) -> (u64, String) {
 }
 
 /// Summarizes old and new values, as in `users/eva disabled: no -> yes`.
-fn changes_in_words(changes: &[Value]) -> String {
+fn describe_changes(changes: &[Value]) -> String {
     let short = |value: &Value| {
-        let text = if value.as_array().is_some_and(Vec::is_empty) { "[]".to_owned() } else { show::words(value) };
+        let text = if value.as_array().is_some_and(Vec::is_empty) { "[]".to_owned() } else { show::cell_text(value) };
         let end = text.char_indices().nth(MAX_VALUE_CHARS).map(|(end, _)| end);
         end.map_or_else(|| text.clone(), |end| format!("{}…", &text[..end]))
     };
@@ -261,27 +261,27 @@ fn changes_in_words(changes: &[Value]) -> String {
     shown.chain(more).collect::<Vec<_>>().join("; ")
 }
 
-/// An audit line with its time and outcome formatted for people.
-fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
+/// Formats an audit entry's fields for display.
+fn display_row((entry, mut line): (AuditLine, Value)) -> Value {
     line["time"] = date_time(Wall(entry.at_ms)).into();
     if let Some((user, actor)) = entry.authenticated_as.as_deref().zip(entry.actor.as_deref()) {
         line["actor"] = actor.replacen("anonymous", user, 1).into();
     }
-    if let Some(subject) = subject_in_words(&entry) {
+    if let Some(subject) = describe_subject(&entry) {
         line["subject"] = subject.into();
     }
     let outcome = match (entry.refused, entry.session) {
-        (Some(why), _) => format!("refused: {why}"),
+        (Some(reason), _) => format!("refused: {reason}"),
         (None, Some(session)) => format!("done, session {session}"),
         (None, None) => "done".to_owned(),
     };
     line["outcome"] = outcome.into();
-    line["changes"] = line["changes"].as_array().map(|changes| changes_in_words(changes)).into();
+    line["changes"] = line["changes"].as_array().map(|changes| describe_changes(changes)).into();
     line
 }
 
 /// Spells out a change to a user's groups or app access, which the log stores in a short form.
-fn subject_in_words(entry: &AuditLine) -> Option<String> {
+fn describe_subject(entry: &AuditLine) -> Option<String> {
     let subject = entry.subject.as_deref()?;
     Some(match (entry.action.as_deref()?, subject.split_once(" into "), subject.split_once(" out of ")) {
         ("set_membership", Some((user, group)), _) => format!("add {user} to group {group}"),
@@ -289,7 +289,7 @@ fn subject_in_words(entry: &AuditLine) -> Option<String> {
         ("set_denial", Some((user, app)), _) => format!("remove {user} from the deny list of {app}"),
         ("set_denial", _, Some((user, app))) => format!("deny {user} access to {app}"),
         ("edit_user", ..) => {
-            let groups = |(key, verb)| Some(format!("; {verb} {}", show::words(entry.details.get(key)?)));
+            let groups = |(key, verb)| Some(format!("; {verb} {}", show::cell_text(entry.details.get(key)?)));
             let changes = [("groups_added", "add to"), ("groups_removed", "remove from")];
             format!("{subject}{}", changes.into_iter().filter_map(groups).collect::<String>())
         }
@@ -297,10 +297,10 @@ fn subject_in_words(entry: &AuditLine) -> Option<String> {
     })
 }
 
-fn on_one_line(line: (AuditLine, Value)) -> String {
-    let line = in_words(line);
+fn format_line(line: (AuditLine, Value)) -> String {
+    let line = display_row(line);
     ["time", "where", "actor", "action", "subject", "outcome", "address", "changes"]
-        .map(|name| show::words(&line[name]))
+        .map(|name| show::cell_text(&line[name]))
         .join("  ")
 }
 
@@ -311,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_return_is_noticed_while_another_node_stops() {
+    fn recovered_node_is_detected_while_another_becomes_unreachable() {
         let both = ["n2", "n3"].map(String::from);
         assert!(has_returned(&both[..1], &both[1..]) && !has_returned(&both[..1], &both));
     }
@@ -322,7 +322,7 @@ mod tests {
             ["users/noah", "users/tom"].map(|user| json!({ "object": user, "field": "offboarding", "new": 0 }));
         let mut line = json!({ "changes": changes });
         prioritize(&mut line, "tom");
-        let text = changes_in_words(line["changes"].as_array().unwrap());
+        let text = describe_changes(line["changes"].as_array().unwrap());
         assert!(text.starts_with("users/tom") && text.contains("Jan 1970"), "{text}");
     }
 }

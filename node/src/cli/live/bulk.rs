@@ -11,14 +11,14 @@ use symbolon_api::bulk::{
     UserMatches, UserQuery, UserSummary, sort_key,
 };
 use symbolon_core::admin::UserStatus;
-use symbolon_core::state::name::form;
+use symbolon_core::state::name::normalize_name;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 use symbolon_server::http::users_csv;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, column, field, printable};
-use super::{WaitArgs, made, query_string};
+use super::{WaitArgs, query_string, submit};
 use crate::cli::{Failure, confirm, print};
 
 /// A request for a plan takes no further row beyond this size, which is half of what a node accepts.
@@ -250,7 +250,9 @@ pub(super) async fn plan_updates(node: &RemoteNode, all: Vec<UpdateRow>) -> Resu
 /// The invitations for the users with these normalized names who are enabled, but cannot sign in.
 pub(super) async fn invitations(node: &RemoteNode, names: &BTreeSet<String>) -> Result<Vec<BulkRequest>, Failure> {
     let mut users = UserFilter { status: Some("not-set-up".into()), group: None }.fetch(node, "").await?;
-    users.retain(|user| [&user.username, &user.current_username].iter().any(|name| names.contains(&form(name))));
+    users.retain(|user| {
+        [&user.username, &user.current_username].iter().any(|name| names.contains(&normalize_name(name)))
+    });
     Ok(requests(users, "invite", ""))
 }
 
@@ -296,8 +298,8 @@ impl<'a> BulkRun<'a> {
         let (endpoint, body) = (("POST", "/api/admin/bulk/apply"), json!(request));
         // By default, commands wait for all peers, so an unreachable one would delay every user.
         let applied = match (&self.wait.wait, self.wait.timeout) {
-            (None, None) => super::applied(self.node.ask(endpoint, Some(&body)).await?, self.wait)?,
-            _ => made(self.node, endpoint, Some(&body), self.wait).await?,
+            (None, None) => super::read_receipt(self.node.ask(endpoint, Some(&body)).await?, self.wait)?,
+            _ => submit(self.node, endpoint, Some(&body), self.wait).await?,
         };
         self.lagging = applied.replicated.err().or(self.lagging.take());
         Ok(applied.reply.decode()?)

@@ -1,4 +1,4 @@
-//! Apps as OAuth clients: registered, changed and deleted by command.
+//! Commands that register, change and delete OAuth clients.
 
 use clap::Subcommand;
 use serde_json::{Value, json};
@@ -8,18 +8,18 @@ use symbolon_api::clients::{ClientResponse, ClientSecret};
 use symbolon_core::apps::is_foreign_field;
 use symbolon_core::state::{AppProtocol, AppRule, Client, schema_of};
 
+use super::connection::{RemoteNode, segment};
 use super::fields::{self, FOR, Fields};
 use super::protocol_apps::import_metadata;
-use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
-use super::{Applied, UNCHANGED, WaitArgs, all, change, change_or, edit, holders, made};
+use super::{AppliedChange, UNCHANGED, WaitArgs, change, change_or, edit, fetch_all, replication_note, submit};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
+use symbolon_server::recipes::connect::ACCESS_RULE_FIELDS;
 use symbolon_server::recipes::protocols::{METADATA_FIELD, selected_by};
-use symbolon_server::recipes::wanted::RULE;
 
 /// The fields that can be set for a new client beside its profile.
-pub(super) const SECRETS: [&str; 2] = ["client_id", "client_secret"];
+pub(super) const CREDENTIAL_FIELDS: [&str; 2] = ["client_id", "client_secret"];
 
 /// `symbolon client`, the former name of `symbolon app`.
 #[derive(Subcommand)]
@@ -91,14 +91,14 @@ pub(in crate::cli) enum RegisteredClientCommand {
 }
 
 /// Resolves the typed text to a client id. The text is an id, or a name that only one app has.
-pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
+pub(super) async fn resolve_id(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
     let by_id = format!("/api/admin/clients/{}", segment(typed));
     if node.send(&node.origin, ("GET", &by_id), None).await.map_err(Failure::Failed)?.status != 404 {
         return Ok(typed.to_owned());
     }
-    let clients = all::<ClientResponse>(node, "clients").await?;
-    let is_meant = |name: &str| name.to_lowercase() == typed.to_lowercase();
-    let named = clients.iter().filter(|(client, _)| is_meant(&client.client_name));
+    let clients = fetch_all::<ClientResponse>(node, "clients").await?;
+    let is_match = |name: &str| name.to_lowercase() == typed.to_lowercase();
+    let named = clients.iter().filter(|(client, _)| is_match(&client.client_name));
     let ids: Vec<&str> = named.map(|(client, _)| client.client_id.as_str()).collect();
     match ids.as_slice() {
         // No client has this name, so it is sent as an id, and the node answers that there is none.
@@ -115,14 +115,14 @@ pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Fail
 pub(in crate::cli) fn known_fields() -> Fields {
     let description = "A file or https URL with the metadata of a SAML service provider";
     let metadata = json!({ "properties": { METADATA_FIELD: { "type": "string", "description": description } } });
-    Fields::in_schema(&schema_of::<Client>(), &SECRETS).and(&schema_of::<AppRule>()).and(&metadata)
+    Fields::in_schema(&schema_of::<Client>(), &CREDENTIAL_FIELDS).and(&schema_of::<AppRule>()).and(&metadata)
 }
 
 /// The protocol that one of these field arguments selects; `None` for OpenID Connect. Arguments that are not fields
 /// are skipped, because they may be parameters of a recipe.
 pub(super) fn selected_protocol(typed: &[String]) -> Option<AppProtocol> {
     let fields = known_fields();
-    selected_by(&typed.chunks(1).filter_map(|one| fields.new_one(one).ok()).flatten().collect())
+    selected_by(&typed.chunks(1).filter_map(|one| fields.parse_new(one).ok()).flatten().collect())
 }
 
 impl ClientCommand {
@@ -135,7 +135,7 @@ impl ClientCommand {
         if fields.is_field(&name) {
             return Err(Failure::Usage(format!("the client name is missing: symbolon client add NAME {name}")));
         }
-        let mut profile = fields.new_one(&typed)?;
+        let mut profile = fields.parse_new(&typed)?;
         if profile.insert("client_name".into(), json!(name)).is_some_and(|other| other != name) {
             return Err(Failure::Usage(format!("client_name=… differs from the name {name}: omit the field")));
         }
@@ -144,7 +144,7 @@ impl ClientCommand {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
         let done = format!("registered client {name}");
-        let applied = made(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
+        let applied = submit(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
         show_secret(node, &applied, &done).await?;
         applied.receipt.warning.iter().for_each(|it| eprintln!("symbolon: warning: {}", show::printable(it)));
         warn(node, &applied.reply.decode()?).await;
@@ -157,9 +157,10 @@ async fn set(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> 
     let derive = async |stored: &Value| {
         let mut body = fields.applied_to(node, stored).await?;
         body.retain(|name, value| name != "client_id" || *value != id);
-        if SECRETS.iter().any(|name| body.contains_key(*name)) {
-            let right = "client_id and client_secret cannot be set; to rotate the secret, run `symbolon app secret`";
-            return Err(Failure::Usage(right.into()));
+        if CREDENTIAL_FIELDS.iter().any(|name| body.contains_key(*name)) {
+            let message =
+                "client_id and client_secret cannot be set; to rotate the secret, run `symbolon app secret`";
+            return Err(Failure::Usage(message.into()));
         }
         import_metadata(node, &mut body, stored).await?;
         Ok(Value::Object(body))
@@ -172,7 +173,7 @@ async fn set(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> 
 
 impl RegisteredClientCommand {
     /// The app that a command changes, by the name that was typed.
-    pub(super) fn changed(&self) -> Option<&str> {
+    pub(super) fn target_app(&self) -> Option<&str> {
         match self {
             RegisteredClientCommand::Set { id, .. }
             | RegisteredClientCommand::Deny { id, .. }
@@ -186,15 +187,15 @@ impl RegisteredClientCommand {
 
     /// An app may consist of several clients, which share one access rule. If this command changes that rule, returns
     /// the command that makes the same change at the client `id`.
-    pub(super) fn of_further(&self, id: &str) -> Option<RegisteredClientCommand> {
+    pub(super) fn for_extra_client(&self, id: &str) -> Option<RegisteredClientCommand> {
         let id = id.to_owned();
         match self {
             RegisteredClientCommand::Set { fields, wait, .. } => {
-                let is_of_rule = |typed: &&String| {
+                let is_rule_field = |typed: &&String| {
                     let name = typed.split('=').next().unwrap_or_default().trim_end_matches(['+', '-']);
-                    RULE.contains(&&*name.to_ascii_lowercase().replace('-', "_"))
+                    ACCESS_RULE_FIELDS.contains(&&*name.to_ascii_lowercase().replace('-', "_"))
                 };
-                let fields: Vec<String> = fields.iter().filter(is_of_rule).cloned().collect();
+                let fields: Vec<String> = fields.iter().filter(is_rule_field).cloned().collect();
                 (!fields.is_empty()).then(|| RegisteredClientCommand::Set { id, fields, wait: wait.clone() })
             }
             RegisteredClientCommand::Deny { user, wait, .. } => {
@@ -222,24 +223,24 @@ impl RegisteredClientCommand {
         ];
         match self {
             RegisteredClientCommand::List => {
-                let clients = all::<ClientResponse>(node, "clients").await?;
+                let clients = fetch_all::<ClientResponse>(node, "clients").await?;
                 match node.json {
                     true => show::json(&clients.into_iter().map(|(_, json)| json).collect()),
-                    false => show::table(&columns, &clients.into_iter().map(in_words).collect::<Vec<_>>()),
+                    false => show::table(&columns, &clients.into_iter().map(display_row).collect::<Vec<_>>()),
                 }
             }
             RegisteredClientCommand::Show { id } => {
-                let reply = node.ask(("GET", &path(&id_of(node, &id).await?)), None).await?;
+                let reply = node.ask(("GET", &path(&resolve_id(node, &id).await?)), None).await?;
                 let client = reply.decode()?;
-                if node.json { show::json(&reply.json) } else { show::fields(&in_words((client, reply.json))) }
+                if node.json { show::json(&reply.json) } else { show::fields(&display_row((client, reply.json))) }
             }
             RegisteredClientCommand::Deny { id, user, wait } => {
-                let (id, done) = (id_of(node, &id).await?, format!("denied {user} access to {id}"));
+                let (id, done) = (resolve_id(node, &id).await?, format!("denied {user} access to {id}"));
                 let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 change_or(node, endpoint, &wait, &done, &format!("{user} is already on the deny list of {id}")).await
             }
             RegisteredClientCommand::Allow { id, user, wait } => {
-                let id = id_of(node, &id).await?;
+                let id = resolve_id(node, &id).await?;
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 let done = format!("removed {user} from the deny list of {id}");
                 change_or(node, endpoint, &wait, &done, &format!("{user} is not on the deny list of {id}")).await?;
@@ -250,12 +251,12 @@ impl RegisteredClientCommand {
                 Ok(())
             }
             RegisteredClientCommand::Set { id, fields, wait } => {
-                set(node, &id_of(node, &id).await?, &fields, &wait).await
+                set(node, &resolve_id(node, &id).await?, &fields, &wait).await
             }
             RegisteredClientCommand::Secret { id, wait } => {
-                let id = id_of(node, &id).await?;
+                let id = resolve_id(node, &id).await?;
                 let endpoint = ("POST", &*format!("{}/secret", path(&id)));
-                let applied = made(node, endpoint, None, &wait).await?;
+                let applied = submit(node, endpoint, None, &wait).await?;
                 show_secret(node, &applied, "generated a new client secret").await?;
                 applied.replicated
             }
@@ -267,25 +268,25 @@ impl RegisteredClientCommand {
     }
 }
 
-/// Whether somebody may use an app, as the node sees it.
+/// Fetches the node's decision on whether a user may access an app.
 pub(super) async fn verdict(node: &RemoteNode, id: &str, user: &str) -> Result<Reply, Failure> {
     node.ask(("GET", &format!("/api/admin/clients/{}/access/{}", segment(id), segment(user))), None).await
 }
 
-/// Prints whether somebody may use an app, and why.
-pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), Failure> {
-    let reply = verdict(node, &id_of(node, app).await?, user).await?;
+/// Prints whether a user may access an app, and why.
+pub(super) async fn explain_access(node: &RemoteNode, user: &str, app: &str) -> Result<(), Failure> {
+    let reply = verdict(node, &resolve_id(node, app).await?, user).await?;
     let verdict: AccessVerdict = reply.decode()?;
     match node.json {
         true => show::json(&reply.json)?,
         false => show::line(&verdict.because)?,
     }
-    if verdict.may_use { Ok(()) } else { Err(Failure::No) }
+    if verdict.may_use { Ok(()) } else { Err(Failure::Negative) }
 }
 
 /// Spells out who may use a client as "all users" or "no users", since a missing list and an empty one would print
 /// alike. Omits the fields of other protocols.
-fn in_words((client, mut json): (ClientResponse, Value)) -> Value {
+fn display_row((client, mut json): (ClientResponse, Value)) -> Value {
     match client.groups.map(|groups| groups.len()) {
         None => json[FOR] = "all users".into(),
         Some(0) => json[FOR] = "no users".into(),
@@ -304,12 +305,12 @@ fn in_words((client, mut json): (ClientResponse, Value)) -> Value {
 
 /// Prints the ID and the secret from the response to a change. They are printed even if too few peers have the change
 /// yet, since the secret cannot be retrieved again.
-async fn show_secret(node: &RemoteNode, applied: &Applied, done: &str) -> Result<(), Failure> {
+async fn show_secret(node: &RemoteNode, applied: &AppliedChange, done: &str) -> Result<(), Failure> {
     let ClientSecret { client_id, client_secret } = applied.reply.decode()?;
     if node.json {
         return show::json(&applied.reply.json);
     }
-    show::line(&format!("{done}{}", holders(node, &applied.receipt).await))?;
+    show::line(&format!("{done}{}", replication_note(node, &applied.receipt).await))?;
     show::line(&format!("client_id      {client_id}"))?;
     client_secret.map_or(Ok(()), |secret| show::line(&format!("client_secret  {}", *secret)))
 }

@@ -3,9 +3,9 @@
 
 use serde_json::Value;
 
+use super::connection::RemoteNode;
 use super::fields::FieldArguments;
-use super::reach::RemoteNode;
-use super::{Applied, UNCHANGED, WaitArgs, applied, made};
+use super::{AppliedChange, UNCHANGED, WaitArgs, read_receipt, submit};
 use crate::cli::Failure;
 
 /// An attempt fails only if another change to the object succeeded, so this many commands can run at once.
@@ -60,7 +60,7 @@ impl EmptiedList {
 
 /// Whether the body of a change depends on the stored object.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reads {
+pub(super) enum ReadMode {
     Nothing,
     Existing,
     /// A missing object is read as `null`.
@@ -71,31 +71,31 @@ pub(super) enum Reads {
 pub(super) async fn update(
     node: &RemoteNode,
     (method, path): (&str, &str),
-    reads: Reads,
+    reads: ReadMode,
     wait: &WaitArgs,
     mut derive: impl AsyncFnMut(&Value) -> Result<Value, Failure>,
-) -> Result<Applied, Failure> {
-    if reads == Reads::Nothing {
-        return made(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
+) -> Result<AppliedChange, Failure> {
+    if reads == ReadMode::Nothing {
+        return submit(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
     }
     let target = format!("{path}{}", wait.query()?);
     let mut emptied = EmptiedList::default();
     for _ in 0..MAX_ATTEMPTS {
-        let mut current = node.answer(("GET", path), None).await?;
+        let mut current = node.response(("GET", path), None).await?;
         let etag = current.etag.take();
         let (stored, condition) = match current.status {
-            404 if reads == Reads::Optional => (Value::Null, Some(IF_MISSING)),
+            404 if reads == ReadMode::Optional => (Value::Null, Some(IF_MISSING)),
             _ => (node.reply(("GET", path), current)?.json, etag.as_deref().map(|etag| ("if-match", etag))),
         };
         let body = derive(&stored).await?;
         let warning = emptied.check(&stored, &body)?;
-        let answer = node.answer_if(condition, (method, &target), Some(&body)).await?;
+        let answer = node.response_if(condition, (method, &target), Some(&body)).await?;
         if answer.status != 412 {
             let reply = node.reply((method, &target), answer)?;
             if let Some(warning) = warning {
                 eprintln!("symbolon: warning: {warning}");
             }
-            return applied(reply, wait);
+            return read_receipt(reply, wait);
         }
     }
     Err(Failure::Failed("nothing was saved, because other requests keep changing the object: try again".into()))
@@ -126,7 +126,7 @@ pub(super) async fn add(
         Value::Null => body(),
         _ => Err(Failure::Failed(format!("{what} already exists (unchanged)"))),
     };
-    let applied = update(node, ("PUT", path), Reads::Optional, wait, derive).await?;
+    let applied = update(node, ("PUT", path), ReadMode::Optional, wait, derive).await?;
     applied.report(node, &format!("added {what}"), UNCHANGED).await.map(drop)
 }
 

@@ -1,12 +1,13 @@
-//! Fields as people type them: `email=eva@example.org email_verified=yes redirect_uris+=https://a.example/back nickname=`. What a field takes
-//! follows from the schema of its type, so digits are text where text is wanted, and one value is a list of one.
+//! Parses field arguments such as `email=eva@example.org email_verified=yes redirect_uris+=https://a.example/back
+//! nickname=`. Each value is converted according to the field's schema: digits stay a string in a string field, and a
+//! single value in a list field becomes a list of one.
 
 use serde_json::{Map, Value, json};
-use symbolon_core::characters::{Suspect, explain_name};
+use symbolon_core::characters::{SuspiciousChar, explain_name};
 use symbolon_core::state::normalized_origin;
 
-use super::edit::Reads;
-use super::reach::RemoteNode;
+use super::connection::RemoteNode;
+use super::edit::ReadMode;
 use crate::cli::Failure;
 use symbolon_server::config::{self, claim};
 
@@ -14,49 +15,50 @@ use symbolon_server::config::{self, claim};
 pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it \
                                with name+=value or name-=value. `name=` clears a field";
 /// List fields whose values may contain spaces, so only commas separate the values.
-const OF_PHRASES: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
+const COMMA_ONLY_FIELDS: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
 /// Fields whose text is only displayed or is a file name, and so may contain any kind of space or invisible character.
 #[rustfmt::skip]
-const PROSE: [&str; 13] = [
+const FREE_TEXT_FIELDS: [&str; 13] = [
     "address", "claims", "client_name", "contacts", "description", "family_name", "gender", "given_name",
     "middle_name", "name", "nickname", "phone_number", "saml_metadata",
 ];
-/// The field that lists who may use an app. An empty list means nobody, so it does not remove the field.
+/// The field that lists the groups that may use an app. An empty list denies all users, so it does not remove the
+/// field.
 pub(super) const FOR: &str = "for";
-/// What takes it away.
-const EVERYBODY: &str = "*";
+/// The value that removes the `for` field, which admits all users.
+const ALL_USERS: &str = "*";
 /// The field whose value is one string of space-separated words (RFC 6749, section 3.3).
-const WORDS: &str = "scope";
+const SCOPE_FIELD: &str = "scope";
 /// The field whose members have fields of their own, as in `claim_mappings.NAME.source`.
 const MAPPINGS: &str = "claim_mappings";
 /// Names that users try in order to select an app's protocol.
 const PROTOCOL_WORDS: [&str; 5] = ["forward_auth", "mcp", "protocol", "proxy", "saml"];
 /// The least similarity between a typed name and the field that is suggested, from 0 to 1.
-const ALIKE: f64 = 0.8;
+const MIN_SIMILARITY: f64 = 0.8;
 
 /// The fields that commands accept for one kind of object, such as a user or a client.
 pub(in crate::cli) struct Fields {
     properties: Map<String, Value>,
 }
 
-/// What a field takes.
+/// The type of value that a field accepts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FieldKind {
     Text,
-    /// Words, kept as one text.
-    Words,
-    YesNo,
+    /// A list that is stored as one space-separated string.
+    SpaceSeparated,
+    Boolean,
     Number,
     List,
     Object,
 }
 
-/// How a typed value changes the present one: it replaces it, or it is added to a list or taken out.
+/// The operator of a field argument: `=`, `+=` or `-=`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum How {
-    Put,
+enum FieldOp {
+    Set,
     Add,
-    Take,
+    Remove,
 }
 
 /// Fields that were typed, as JSON.
@@ -64,25 +66,26 @@ enum How {
 pub(super) struct FieldArguments {
     fields: Map<String, Value>,
     /// Values to add to a list, or to take out of it.
-    changes: Vec<(String, How, Vec<Value>)>,
+    changes: Vec<(String, FieldOp, Vec<Value>)>,
 }
 
 impl FieldArguments {
     /// Only `+=`, `-=` and SAML metadata need the stored object.
-    pub(super) fn reads(&self) -> Reads {
+    pub(super) fn reads(&self) -> ReadMode {
         if self.changes.is_empty() && !self.fields.contains_key("saml_metadata") {
-            Reads::Nothing
+            ReadMode::Nothing
         } else {
-            Reads::Existing
+            ReadMode::Existing
         }
     }
 
     /// The fields to send in order to change the `stored` object.
     pub(super) async fn applied_to(&self, node: &RemoteNode, stored: &Value) -> Result<Map<String, Value>, Failure> {
         let mut fields = self.fields.clone();
-        for (name, how, mut values) in self.changes.clone() {
-            super::names::resolve_groups(node, &name, matches!(how, How::Take), &mut values, &stored[&name]).await?;
-            let list = Fields::changed(&name, fields.get(&name).unwrap_or(&stored[&name]), how, &values);
+        for (name, op, mut values) in self.changes.clone() {
+            super::names::resolve_groups(node, &name, matches!(op, FieldOp::Remove), &mut values, &stored[&name])
+                .await?;
+            let list = Fields::apply_op(&name, fields.get(&name).unwrap_or(&stored[&name]), op, &values);
             fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
@@ -110,10 +113,10 @@ impl Fields {
     }
 
     /// Converts typed fields to JSON, to create a new object.
-    pub(super) fn new_one(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
+    pub(super) fn parse_new(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
-        for (name, how, values) in changes {
-            let list = Fields::changed(&name, fields.get(&name).unwrap_or(&Value::Null), how, &values);
+        for (name, op, values) in changes {
+            let list = Fields::apply_op(&name, fields.get(&name).unwrap_or(&Value::Null), op, &values);
             fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
@@ -132,8 +135,8 @@ impl Fields {
             let about = about.split_once(". ").map_or(about.as_str(), |(first, _)| first).trim_end_matches('.');
             let kind = match kind_of(name, schema) {
                 FieldKind::Text => "text",
-                FieldKind::Words | FieldKind::List => "list",
-                FieldKind::YesNo => "yes or no",
+                FieldKind::SpaceSeparated | FieldKind::List => "list",
+                FieldKind::Boolean => "yes or no",
                 FieldKind::Number => "number",
                 FieldKind::Object => "JSON, or @FILE",
             };
@@ -149,85 +152,87 @@ impl Fields {
         for typed in typed {
             // Unlike other shells, cmd.exe does not strip single quotes.
             let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
-            let wrong = || {
+            let invalid = || {
                 let message = format!("{typed:?} is not a valid field: use name=value, such as {}", self.example());
                 Failure::Usage(explain_name(typed, message))
             };
-            let (name, value) = typed.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(wrong)?;
-            let (name, how) = match (name.strip_suffix('+'), name.strip_suffix('-')) {
-                (Some(name), _) => (name, How::Add),
-                (_, Some(name)) => (name, How::Take),
-                (None, None) => (name, How::Put),
+            let (name, value) = typed.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(invalid)?;
+            let (name, op) = match (name.strip_suffix('+'), name.strip_suffix('-')) {
+                (Some(name), _) => (name, FieldOp::Add),
+                (_, Some(name)) => (name, FieldOp::Remove),
+                (None, None) => (name, FieldOp::Set),
             };
-            self.take(&mut all, name, how, value)?;
+            self.add_argument(&mut all, name, op, value)?;
         }
         Ok(all)
     }
 
-    fn take(&self, all: &mut FieldArguments, typed: &str, how: How, value: &str) -> Result<(), Failure> {
+    fn add_argument(&self, all: &mut FieldArguments, typed: &str, op: FieldOp, value: &str) -> Result<(), Failure> {
         let (outer, inner) = match self.find(typed) {
             Some(_) => (typed, None),
             None => typed.split_once('.').map_or((typed, None), |(outer, inner)| (outer, Some(inner))),
         };
-        let Some((name, schema)) = self.find(outer) else { return Err(self.unknown(typed)) };
+        let Some((name, schema)) = self.find(outer) else { return Err(self.unknown_field(typed)) };
         let kind = kind_of(name, schema);
         if let Some(inner) = inner {
             if kind != FieldKind::Object {
                 return Err(Failure::Usage(format!("{typed}: {name} has no members; use {name}=…")));
             }
-            if how != How::Put {
+            if op != FieldOp::Set {
                 return Err(Failure::Usage(format!("{typed}: += and -= do not apply to members; use {typed}=…")));
             }
-            if let Some(suspect) = Suspect::in_identifier(inner, inner) {
+            if let Some(suspect) = SuspiciousChar::in_identifier(inner, inner) {
                 return Err(Failure::Usage(format!("{typed}: the name contains {suspect}")));
             }
             let (mut members, mut schema, mut inner) = (members_of(&mut all.fields, name)?, schema.clone(), inner);
             if let Some((entry, field)) = inner.split_once('.').filter(|_| name == MAPPINGS) {
                 (members, schema, inner) = (members_of(members, entry)?, member_of(&schema, entry), field);
             }
-            let value = self.checked(name, value, read_member(name, &schema, inner, value));
-            let value = value.map_err(|right| Failure::Usage(format!("{typed}: {right}")))?;
+            let value = self.check_characters(name, value, read_member(name, &schema, inner, value));
+            let value = value.map_err(|problem| Failure::Usage(format!("{typed}: {problem}")))?;
             return set_once(members, inner, value, typed);
         }
-        let value = self.checked(name, value, read_as(name, kind, schema, value));
-        let value = value.map_err(|right| Failure::Usage(format!("{name}: {right}")))?;
-        match (how, kind) {
-            (How::Put, _) => set_once(&mut all.fields, name, value, name)?,
-            (_, FieldKind::List | FieldKind::Words) => all.changes.push((name.clone(), how, values_of(&value))),
+        let value = self.check_characters(name, value, read_as(name, kind, schema, value));
+        let value = value.map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
+        match (op, kind) {
+            (FieldOp::Set, _) => set_once(&mut all.fields, name, value, name)?,
+            (_, FieldKind::List | FieldKind::SpaceSeparated) => {
+                all.changes.push((name.clone(), op, values_of(&value)))
+            }
             _ => return Err(Failure::Usage(format!("{name}: += and -= apply only to lists; use {name}=…"))),
         }
         Ok(())
     }
 
     /// Refuses a parsed value with an unintended character, or names that character if parsing failed.
-    fn checked(&self, name: &str, typed: &str, parsed: Result<Value, String>) -> Result<Value, String> {
-        let value = parsed.map_err(|problem| match Suspect::in_invalid(typed) {
+    fn check_characters(&self, name: &str, typed: &str, parsed: Result<Value, String>) -> Result<Value, String> {
+        let value = parsed.map_err(|problem| match SuspiciousChar::in_invalid(typed) {
             Some(suspect) => format!("{problem} (the value contains {suspect})"),
             None => problem,
         })?;
         // Shells split arguments only at ASCII spaces, so the next field may be part of this value.
         let mut spaces = typed.match_indices(|char: char| char.is_whitespace() && !char.is_ascii());
         let joined = spaces.find(|(at, space)| self.is_field(&typed[at + space.len()..]));
-        let suspect = joined.and_then(|(_, space)| Suspect::hidden(space, space)).or_else(|| match name {
-            _ if PROSE.contains(&name) => Suspect::enclosing(typed),
+        let suspect = joined.and_then(|(_, space)| SuspiciousChar::hidden(space, space)).or_else(|| match name {
+            _ if FREE_TEXT_FIELDS.contains(&name) => SuspiciousChar::enclosing(typed),
             // The node removes spaces and invisible characters around an address, and reads key sets in several forms.
-            "email" if symbolon_core::state::name::email_address(typed).is_ok() => Suspect::enclosing(typed),
+            "email" if symbolon_core::state::name::email_address(typed).is_ok() => SuspiciousChar::enclosing(typed),
             "jwks" => json_suspect(typed),
             _ => suspect_in(&value, typed),
         });
         suspect.map_or(Ok(value), |suspect| Err(format!("the value contains {suspect}")))
     }
 
-    /// A field by the name that somebody typed: `Redirect-URIs` is `redirect_uris`.
+    /// Looks up a field, ignoring case and treating `-` as `_`: `Redirect-URIs` finds `redirect_uris`.
     fn find(&self, typed: &str) -> Option<(&String, &Value)> {
         let name = typed.to_ascii_lowercase().replace('-', "_");
         self.properties.get_key_value(typed).or_else(|| self.properties.get_key_value(&name))
     }
 
-    fn unknown(&self, typed: &str) -> Failure {
+    fn unknown_field(&self, typed: &str) -> Failure {
         let name = typed.to_ascii_lowercase().replace('-', "_");
-        let likeness = self.properties.keys().map(|known| (strsim::jaro_winkler(&name, known), known));
-        let nearest = likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= ALIKE);
+        let scores = self.properties.keys().map(|known| (strsim::jaro_winkler(&name, known), known));
+        let nearest = scores.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(score, _)| *score >= MIN_SIMILARITY);
         let message = match nearest {
             _ if self.properties.contains_key("protect") && PROTOCOL_WORDS.contains(&name.as_str()) => format!(
                 "unknown field {typed}; to select a protocol, use protect=true (forward auth), ldap=true, \
@@ -241,33 +246,33 @@ impl Fields {
 
     /// The list after this change. `None` if a value is taken from an unset list, which must stay unset: an empty `for`
     /// would deny all users.
-    fn changed(name: &str, list: &Value, how: How, values: &[Value]) -> Option<Value> {
+    fn apply_op(name: &str, list: &Value, op: FieldOp, values: &[Value]) -> Option<Value> {
         let is_unrestricted = match name {
             FOR | "mcp_clients" | "token_groups" => list.is_null(),
             "allowed_groups" => values_of(list).is_empty(),
             _ => false,
         };
-        if how == How::Take && is_unrestricted {
+        if op == FieldOp::Remove && is_unrestricted {
             eprintln!(
                 "symbolon: warning: {name}-= has no effect, because {name} is not set and allows everything; to \
                  restrict it, list the allowed values with {name}=…"
             );
         }
-        if how == How::Take && list.is_null() {
+        if op == FieldOp::Remove && list.is_null() {
             return None;
         }
         let mut list = values_of(list);
-        match how {
-            How::Take => {
+        match op {
+            FieldOp::Remove => {
                 let stored: Vec<Value> = values.iter().filter_map(|value| stored_form(name, value)).collect();
                 list.retain(|value| !values.contains(value) && !stored.contains(value));
             }
-            How::Add | How::Put => {
+            FieldOp::Add | FieldOp::Set => {
                 let new: Vec<Value> = values.iter().filter(|value| !list.contains(value)).cloned().collect();
                 list.extend(new);
             }
         }
-        Some(match name == WORDS {
+        Some(match name == SCOPE_FIELD {
             true => list.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" ").into(),
             false => list.into(),
         })
@@ -295,35 +300,35 @@ fn stored_form(name: &str, item: &Value) -> Option<Value> {
 /// Sets a field, unless an earlier argument gave it another value. `label` names the field in the error.
 fn set_once(fields: &mut Map<String, Value>, name: &str, value: Value, label: &str) -> Result<(), Failure> {
     match fields.insert(name.to_owned(), value) {
-        Some(earlier) if earlier != fields[name] => Err(repeated(label)),
+        Some(earlier) if earlier != fields[name] => Err(duplicate_field(label)),
         _ => Ok(()),
     }
 }
 
 fn members_of<'a>(fields: &'a mut Map<String, Value>, name: &str) -> Result<&'a mut Map<String, Value>, Failure> {
-    fields.entry(name).or_insert_with(|| json!({})).as_object_mut().ok_or_else(|| repeated(name))
+    fields.entry(name).or_insert_with(|| json!({})).as_object_mut().ok_or_else(|| duplicate_field(name))
 }
 
-fn repeated(name: &str) -> Failure {
+fn duplicate_field(name: &str) -> Failure {
     Failure::Usage(format!("{name} is set more than once: give one value, or a list as comma-separated values"))
 }
 
 /// The first unintended character in the strings of a value that was parsed from `typed`.
-fn suspect_in(value: &Value, typed: &str) -> Option<Suspect> {
+fn suspect_in(value: &Value, typed: &str) -> Option<SuspiciousChar> {
     match value {
-        Value::String(text) => Suspect::in_identifier(text, typed),
+        Value::String(text) => SuspiciousChar::in_identifier(text, typed),
         Value::Array(items) => items.iter().find_map(|item| suspect_in(item, typed)),
-        Value::Object(members) => members
-            .iter()
-            .find_map(|(name, value)| Suspect::in_identifier(name, typed).or_else(|| suspect_in(value, typed))),
+        Value::Object(members) => members.iter().find_map(|(name, value)| {
+            SuspiciousChar::in_identifier(name, typed).or_else(|| suspect_in(value, typed))
+        }),
         Value::Null | Value::Bool(_) | Value::Number(_) => None,
     }
 }
 
 /// The likely cause if text begins like a JSON object but is not valid JSON.
-fn json_suspect(text: &str) -> Option<Suspect> {
+fn json_suspect(text: &str) -> Option<SuspiciousChar> {
     let is_broken = text.starts_with('{') && serde_json::from_str::<Value>(text.trim()).is_err();
-    Suspect::in_invalid(&text.replace(['\r', '\n'], "")).filter(|_| is_broken)
+    SuspiciousChar::in_invalid(&text.replace(['\r', '\n'], "")).filter(|_| is_broken)
 }
 
 /// The values of a list, even if the list is stored as one string.
@@ -354,23 +359,23 @@ fn read_member(field: &str, schema: &Value, name: &str, typed: &str) -> Result<V
 
 /// The schema of an object's member: the schema for its name, or else the one for additional properties.
 fn member_of(schema: &Value, name: &str) -> Value {
-    let schema = solid(schema);
+    let schema = non_null(schema);
     let named = schema["properties"].get(name).or_else(|| schema.get("additionalProperties"));
     named.cloned().unwrap_or(Value::Null)
 }
 
 /// The schema without its `null` alternative.
-fn solid(schema: &Value) -> &Value {
+fn non_null(schema: &Value) -> &Value {
     let mut choices = schema["anyOf"].as_array().into_iter().flatten();
     choices.find(|choice| choice["type"] != "null").unwrap_or(schema)
 }
 
 fn kind_of(name: &str, schema: &Value) -> FieldKind {
-    let schema = solid(schema);
-    let told = schema["type"].as_array().and_then(|all| all.iter().find(|one| **one != "null"));
-    match told.unwrap_or(&schema["type"]).as_str() {
-        Some("string") if name == WORDS => FieldKind::Words,
-        Some("boolean") => FieldKind::YesNo,
+    let schema = non_null(schema);
+    let declared = schema["type"].as_array().and_then(|all| all.iter().find(|one| **one != "null"));
+    match declared.unwrap_or(&schema["type"]).as_str() {
+        Some("string") if name == SCOPE_FIELD => FieldKind::SpaceSeparated,
+        Some("boolean") => FieldKind::Boolean,
         Some("integer" | "number") => FieldKind::Number,
         Some("array") => FieldKind::List,
         Some("object") => FieldKind::Object,
@@ -384,7 +389,7 @@ fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<V
     let as_json: Option<Value> = serde_json::from_str(typed).ok();
     match typed.trim() {
         "" if name == FOR => return Ok(json!([])),
-        EVERYBODY if name == FOR => return Ok(Value::Null),
+        ALL_USERS if name == FOR => return Ok(Value::Null),
         _ => {}
     }
     if typed.is_empty() || kind != FieldKind::Text && as_json == Some(Value::Null) {
@@ -393,38 +398,38 @@ fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<V
     match (kind, as_json) {
         // The secret may come from a file, since command lines show up in shell history and process lists.
         (FieldKind::Text, _) if name == "client_secret" && typed.starts_with('@') => {
-            secret_in(&typed[1..]).map(Value::from)
+            read_secret(&typed[1..]).map(Value::from)
         }
         (FieldKind::Text, Some(Value::String(text))) => Ok(text.into()),
         (FieldKind::Text, _) => Ok(typed.into()),
-        (FieldKind::Words, Some(Value::String(text))) => Ok(text.into()),
-        (FieldKind::Words, json) => {
-            let words = list(name, json, typed);
+        (FieldKind::SpaceSeparated, Some(Value::String(text))) => Ok(text.into()),
+        (FieldKind::SpaceSeparated, json) => {
+            let words = parse_list(name, json, typed);
             Ok(words.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" ").into())
         }
-        (FieldKind::YesNo, _) => match typed.trim().to_ascii_lowercase().as_str() {
+        (FieldKind::Boolean, _) => match typed.trim().to_ascii_lowercase().as_str() {
             "true" | "yes" | "on" | "1" => Ok(true.into()),
             "false" | "no" | "off" | "0" => Ok(false.into()),
             _ => Err(format!("expected yes or no, found {typed:?}")),
         },
         (FieldKind::Number, Some(number @ Value::Number(_))) => Ok(number),
         (FieldKind::Number, _) => Err(format!("expected an integer, found {typed:?}")),
-        (FieldKind::List, json) => Ok(list(name, json, typed).into()),
+        (FieldKind::List, json) => Ok(parse_list(name, json, typed).into()),
         (FieldKind::Object, Some(object @ (Value::Object(_) | Value::Array(_)))) => Ok(object),
-        (FieldKind::Object, json) => object(schema, json, typed),
+        (FieldKind::Object, json) => parse_object(schema, json, typed),
     }
 }
 
 /// The secret in a file, without the line end and the byte order mark that editors leave.
-fn secret_in(path: &str) -> Result<String, String> {
+fn read_secret(path: &str) -> Result<String, String> {
     let text = config::text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
-    match Suspect::in_invalid(&text) {
+    match SuspiciousChar::in_invalid(&text) {
         Some(suspect) => Err(format!("{path}: the secret contains {suspect}")),
         None => Ok(text),
     }
 }
 
-fn object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, String> {
+fn parse_object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, String> {
     if let Some(path) = typed.strip_prefix('@') {
         let text = config::text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
         if let Some(suspect) = json_suspect(&text) {
@@ -432,7 +437,7 @@ fn object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, Str
         }
         return Ok(serde_json::from_str(&text).unwrap_or_else(|_| text.into()));
     }
-    let schema = solid(schema);
+    let schema = non_null(schema);
     if schema["properties"].get("formatted").is_some() {
         return Ok(json!({ "formatted": typed }));
     }
@@ -446,7 +451,7 @@ fn object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, Str
 }
 
 /// Parses one or more values: JSON, JSON whose quotes a shell has stripped, or values separated by commas or spaces.
-fn list(name: &str, json: Option<Value>, typed: &str) -> Vec<Value> {
+fn parse_list(name: &str, json: Option<Value>, typed: &str) -> Vec<Value> {
     let text = |value: Value| match value {
         Value::Number(_) | Value::Bool(_) => value.to_string().into(),
         other => other,
@@ -466,7 +471,7 @@ fn list(name: &str, json: Option<Value>, typed: &str) -> Vec<Value> {
             None => values.push(part.to_owned()),
         }
     }
-    let is_phrase = OF_PHRASES.contains(&name);
+    let is_phrase = COMMA_ONLY_FIELDS.contains(&name);
     let words = values.iter().flat_map(|value| match is_phrase {
         true => vec![value.as_str()],
         false => value.split_whitespace().collect(),

@@ -6,10 +6,10 @@ use symbolon_api::groups::{GroupResponse, RoleGroupNames};
 use symbolon_api::users::UserResponse;
 use symbolon_core::state::{Group, schema_of};
 
+use super::connection::{RemoteNode, segment};
 use super::fields::Fields;
-use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, all, all_at, change, edit, fields, made, names};
+use super::{WaitArgs, change, edit, fetch_all, fetch_all_at, fields, names, submit};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -102,7 +102,7 @@ impl GroupCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
             GroupCommand::List => {
-                let groups = all::<GroupResponse>(node, "groups").await?;
+                let groups = fetch_all::<GroupResponse>(node, "groups").await?;
                 names::show_list(node, groups, &[field("name"), field("description")])
             }
             GroupCommand::Show { name } => {
@@ -119,7 +119,7 @@ impl GroupCommand {
                 names::show_list(node, members(node, &name).await?, &columns)
             }
             GroupCommand::Add { name, fields, wait } => {
-                let body = || known_fields().new_one(&fields).map(Into::into);
+                let body = || known_fields().parse_new(&fields).map(Into::into);
                 edit::add(node, &path(&name), body, &wait, &format!("group {name}")).await
             }
             GroupCommand::Set { name, fields, wait } => {
@@ -154,12 +154,12 @@ fn path(name: &str) -> String {
 /// Fetches all members of a group.
 async fn members(node: &RemoteNode, group: &str) -> Result<Vec<(UserResponse, Value)>, Failure> {
     let members = format!("{}/members", path(group));
-    if node.answer(("GET", &format!("{members}?limit=0")), None).await?.status != 404 {
-        return all_at(node, &members, "members").await;
+    if node.response(("GET", &format!("{members}?limit=0")), None).await?.status != 404 {
+        return fetch_all_at(node, &members, "members").await;
     }
     // Either the group does not exist, or the node runs an older version without that route.
     node.ask(("GET", &path(group)), None).await?;
-    let mut users = all::<UserResponse>(node, "users").await?;
+    let mut users = fetch_all::<UserResponse>(node, "users").await?;
     users.retain(|(user, _)| user.groups.iter().any(|name| name == group));
     Ok(users)
 }
@@ -175,7 +175,7 @@ impl MemberArgs {
                 false => ("DELETE", "is no longer", "is not"),
             };
             let path = format!("/api/admin/users/{}/groups/{}", segment(user), segment(group));
-            let mut applied = match made(node, (method, &path), None, wait).await {
+            let mut applied = match submit(node, (method, &path), None, wait).await {
                 Err(Failure::Failed(error)) => {
                     errors.push(error);
                     continue;

@@ -13,18 +13,18 @@ use serde_json::json;
 use symbolon_api::bulk::{BulkRequest, PlannedRow};
 use symbolon_api::error::ErrorBody;
 use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Note, Records};
-use symbolon_core::state::name::form;
+use symbolon_core::state::name::normalize_name;
 use symbolon_import::csv::{self, Column};
 use symbolon_import::{File, MAX_BYTES, Parsed, Source, keycloak};
 use symbolon_server::http::{report_shared_emails, split_import};
 use zeroize::Zeroizing;
 
 use super::bulk::{self, BulkRun};
-use super::edit::{self, Reads};
+use super::connection::RemoteNode;
+use super::edit::{self, ReadMode};
 use super::import_plan::{self, Plan};
 use super::import_realm::{REALMS, RealmArgs};
-use super::reach::RemoteNode;
-use super::{WaitArgs, applied, holders, import_repair, show};
+use super::{WaitArgs, import_repair, read_receipt, replication_note, show};
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, confirm};
 
@@ -194,11 +194,11 @@ impl ImportArgs {
         }
         let mut replicated = Ok(());
         if creates {
-            let applied = applied(self.write(node, new_realm, &batches).await?, &self.wait)?;
+            let applied = read_receipt(self.write(node, new_realm, &batches).await?, &self.wait)?;
             if !node.json {
                 plan.finish(
                     node,
-                    &format!("imported from {}{}", options.source, holders(node, &applied.receipt).await),
+                    &format!("imported from {}{}", options.source, replication_note(node, &applied.receipt).await),
                 )?;
             }
             replicated = applied.replicated;
@@ -271,7 +271,7 @@ impl ImportArgs {
     }
 
     fn is_skipped(&self, name: &str) -> bool {
-        self.skip_user.iter().any(|skipped| form(skipped) == form(name))
+        self.skip_user.iter().any(|skipped| normalize_name(skipped) == normalize_name(name))
     }
 
     /// The normalized names of the users whom `--invite` covers.
@@ -280,13 +280,17 @@ impl ImportArgs {
             return Ok(BTreeSet::new());
         }
         bulk::require_support(node).await?;
-        let mapped =
-            |name: String| self.map_user.iter().find(|(old, _)| form(old) == name).map_or(name, |(_, new)| form(new));
+        let mapped = |name: String| {
+            self.map_user
+                .iter()
+                .find(|(old, _)| normalize_name(old) == name)
+                .map_or(name, |(_, new)| normalize_name(new))
+        };
         Ok(records
             .users
             .iter()
             .filter(|user| !self.is_skipped(&user.name))
-            .map(|user| mapped(form(&user.name)))
+            .map(|user| mapped(normalize_name(&user.name)))
             .collect())
     }
 
@@ -371,7 +375,7 @@ impl ImportArgs {
                     failure.message()
                 ))
             };
-            let applied = edit::update(node, ("PATCH", REALMS), Reads::Existing, &self.wait, derive).await;
+            let applied = edit::update(node, ("PATCH", REALMS), ReadMode::Existing, &self.wait, derive).await;
             last = Some(applied.map_err(refused)?.reply);
         }
         let bar = progress("Importing", batches);

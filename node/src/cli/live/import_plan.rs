@@ -8,8 +8,8 @@ use symbolon_api::bulk::BulkRequest;
 use symbolon_api::import::{ImportCounts, ImportReport, Note};
 use symbolon_import::keycloak::{Comparison, Difference, Outcome};
 
+use super::connection::RemoteNode;
 use super::import_repair::Step;
-use super::reach::RemoteNode;
 use super::show::{self, printable};
 use crate::cli::Failure;
 

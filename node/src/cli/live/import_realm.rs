@@ -11,9 +11,9 @@ use symbolon_api::settings::SettingsSection;
 use symbolon_import::keycloak::{self, Comparison, Options};
 use symbolon_import::{File, Parsed};
 
-use super::all;
+use super::connection::RemoteNode;
+use super::fetch_all;
 use super::import_plan::Plan;
-use super::reach::RemoteNode;
 use crate::cli::Failure;
 
 /// The settings section that lists the Keycloak realms whose URLs the nodes serve.
@@ -61,7 +61,7 @@ impl RealmArgs {
             admin_group = roles.json["admin_group"].as_str().map(str::to_owned);
         }
         if !import.map_groups.is_empty() && !self.repair {
-            groups.extend(all::<GroupResponse>(node, "groups").await?.into_iter().map(|(group, _)| group.name));
+            groups.extend(fetch_all::<GroupResponse>(node, "groups").await?.into_iter().map(|(group, _)| group.name));
         }
         let allows_short_secrets = self.allow_weak.contains(&WeakSetting::ShortSecret);
         let allows_no_pkce = self.allow_weak.contains(&WeakSetting::NoPkce);
@@ -86,7 +86,7 @@ impl RealmArgs {
         let listed = section.values.get("realms").and_then(|realms| realms.as_array()).into_iter().flatten();
         let served: Vec<String> = listed.filter_map(|name| name.as_str()).map(str::to_owned).collect();
         // A realm whose URLs are off is still named by its apps.
-        let apps = all::<ClientResponse>(node, "clients").await?;
+        let apps = fetch_all::<ClientResponse>(node, "clients").await?;
         if plan.report.apps.already_imported > 0 {
             let is_unmapped =
                 apps.iter().any(|(_, app)| app["keycloak_realm"] == realm && app["mapped_claims_only"] != true);

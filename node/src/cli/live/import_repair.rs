@@ -9,14 +9,14 @@ use symbolon_api::clients::ClientResponse;
 use symbolon_api::groups::GroupResponse;
 use symbolon_api::import::{ImportOptions, Note};
 use symbolon_api::users::UserResponse;
-use symbolon_core::state::name::form;
+use symbolon_core::state::name::normalize_name;
 use symbolon_import::keycloak::{Edit, Record, Repair};
 use symbolon_import::note;
 
-use super::edit::{self, Reads};
+use super::connection::{RemoteNode, segment};
+use super::edit::{self, ReadMode};
 use super::import_plan::Plan;
-use super::reach::{RemoteNode, segment};
-use super::{WaitArgs, all};
+use super::{WaitArgs, fetch_all};
 use crate::cli::Failure;
 
 const NOT_FOUND: &str = "not found in the cluster: unless it was deleted, repeat the import's --map options";
@@ -94,7 +94,7 @@ pub(super) async fn plan(
     plan: &mut Plan,
 ) -> Result<(), Failure> {
     let mut others = BTreeMap::from_iter(
-        all::<ClientResponse>(node, "clients").await?.into_iter().map(|(app, json)| (app.client_id, json)),
+        fetch_all::<ClientResponse>(node, "clients").await?.into_iter().map(|(app, json)| (app.client_id, json)),
     );
     let mut apps = Vec::new();
     for (at, app) in
@@ -137,7 +137,7 @@ async fn find_groups_and_users(
 ) -> Result<Vec<(Record, Value)>, Failure> {
     let (records, mut found) = (repair.records(), Vec::new());
     let mut groups = BTreeMap::from_iter(
-        all::<GroupResponse>(node, "groups").await?.into_iter().map(|(it, json)| (it.name, json)),
+        fetch_all::<GroupResponse>(node, "groups").await?.into_iter().map(|(it, json)| (it.name, json)),
     );
     for (at, group) in records.groups.iter().enumerate().filter(|(_, it)| !options.skip_groups.contains(&it.name)) {
         match groups.remove(options.map_groups.get(&group.name).unwrap_or(&group.name)) {
@@ -146,21 +146,25 @@ async fn find_groups_and_users(
         }
     }
     let (mut users, mut names) = (BTreeMap::new(), BTreeMap::new());
-    for (user, json) in all::<UserResponse>(node, "users").await? {
+    for (user, json) in fetch_all::<UserResponse>(node, "users").await? {
         names.insert(user.sub, user.username.clone());
         users.insert(user.username, json);
     }
     for (at, user) in records.users.iter().enumerate() {
-        let is_named = |name: &String| form(name) == form(&user.name);
+        let is_named = |name: &String| normalize_name(name) == normalize_name(&user.name);
         if options.skip_users.iter().any(is_named) {
             continue;
         }
         // A name alone may belong to another user by now.
-        let name = form(options.map_users.iter().find(|(old, _)| is_named(old)).map_or(&user.name, |(_, new)| new));
-        let email = user.profile.get("email").and_then(Value::as_str).map(form);
+        let name = normalize_name(
+            options.map_users.iter().find(|(old, _)| is_named(old)).map_or(&user.name, |(_, new)| new),
+        );
+        let email = user.profile.get("email").and_then(Value::as_str).map(normalize_name);
         let name = match &user.sub {
             Some(sub) => names.get(sub),
-            None => users.get(&name).filter(|stored| stored["email"].as_str().map(form) == email).map(|_| &name),
+            None => {
+                users.get(&name).filter(|stored| stored["email"].as_str().map(normalize_name) == email).map(|_| &name)
+            }
         };
         match name.and_then(|name| users.remove(name)) {
             Some(stored) => found.push((Record::User(at), stored)),
@@ -193,7 +197,7 @@ pub(super) async fn apply(
             Failure::Failed(format!("{}: {}\n{remedy}", step.object, failure.message()))
         };
         let wait = if index + 1 == steps.len() { wait } else { &no_wait };
-        let applied = edit::update(node, ("PATCH", &step.path), Reads::Existing, wait, derive).await;
+        let applied = edit::update(node, ("PATCH", &step.path), ReadMode::Existing, wait, derive).await;
         replicated = applied.map_err(interrupted)?.replicated;
     }
     Ok(replicated)

@@ -13,13 +13,13 @@ use symbolon_server::cluster::join;
 use symbolon_server::crypto::provider;
 use symbolon_server::date::date_time;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, all, change_or, holders, made, show_list, span};
+use super::{WaitArgs, change_or, fetch_all, replication_note, show_list, submit, time_args};
 use crate::cli::Failure;
 
-const OF_USERS: &str = "/api/admin/invitations";
-const OF_NODES: &str = "/api/admin/members/invitations";
+const USER_INVITATIONS: &str = "/api/admin/invitations";
+const NODE_INVITATIONS: &str = "/api/admin/members/invitations";
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum InvitationCommand {
@@ -32,7 +32,7 @@ pub(in crate::cli) enum InvitationCommand {
         #[arg(long, default_value_t = 1, value_name = "COUNT")]
         uses: u32,
         /// The time until the link expires, such as 12h or 2w, at most 28d.
-        #[arg(long, default_value = "7d", value_name = "DURATION", value_parser = span::parse_lifetime)]
+        #[arg(long, default_value = "7d", value_name = "DURATION", value_parser = time_args::parse_lifetime)]
         expires: Duration,
         /// Add new users to this group. Can be repeated. The administrator and help desk groups are not allowed.
         #[arg(long = "group", value_name = "GROUP")]
@@ -57,12 +57,12 @@ impl InvitationCommand {
             InvitationCommand::Create { description, uses, expires, groups, wait } => {
                 let (expires_in_s, groups) = (Some(expires.as_secs()), groups.into_iter().collect());
                 let body = json!(InvitationBody { description, expires_in_s, max_uses: Some(uses), groups });
-                let applied = made(node, ("POST", OF_USERS), Some(&body), &wait).await?;
+                let applied = submit(node, ("POST", USER_INVITATIONS), Some(&body), &wait).await?;
                 let CreatedInvitation { id, link, expires } = applied.reply.decode()?;
                 if node.json {
                     show::json(&applied.reply.json)?;
                 } else {
-                    let (id, holders) = (show::printable(&id), holders(node, &applied.receipt).await);
+                    let (id, holders) = (show::printable(&id), replication_note(node, &applied.receipt).await);
                     eprintln!("created invitation {id}{holders}");
                     eprintln!("The link is shown only once. Uses: {uses}. Expires: {}.", time(expires));
                     show::line(&show::printable(&link))?;
@@ -72,7 +72,13 @@ impl InvitationCommand {
             InvitationCommand::List => list(node).await,
             InvitationCommand::Revoke { invitation, wait } => {
                 let secret = invitation.trim().rsplit_once(INVITATION_PATH).map(|(_, secret)| secret);
-                revoke(node, OF_USERS, secret.map(UserInvitation::id_of).as_ref().unwrap_or(&invitation), &wait).await
+                revoke(
+                    node,
+                    USER_INVITATIONS,
+                    secret.map(UserInvitation::id_of).as_ref().unwrap_or(&invitation),
+                    &wait,
+                )
+                .await
             }
         }
     }
@@ -83,7 +89,7 @@ fn time(seconds: u64) -> String {
 }
 
 async fn list(node: &RemoteNode) -> Result<(), Failure> {
-    let mut invitations = all::<InvitationResponse>(node, "invitations").await?;
+    let mut invitations = fetch_all::<InvitationResponse>(node, "invitations").await?;
     invitations.sort_by_key(|(invitation, _)| invitation.created);
     for (InvitationResponse { id, excess_uses, .. }, _) in invitations.iter().filter(|(one, _)| one.excess_uses > 0) {
         eprintln!(
@@ -109,8 +115,9 @@ async fn revoke(node: &RemoteNode, collection: &str, id: &str, wait: &WaitArgs) 
 }
 
 /// `symbolon node invitations`.
-pub(super) async fn list_of_nodes(node: &RemoteNode) -> Result<(), Failure> {
-    let mut invitations = node.ask(("GET", OF_NODES), None).await?.items::<ListedNodeInvitation>("invitations")?;
+pub(super) async fn list_for_nodes(node: &RemoteNode) -> Result<(), Failure> {
+    let mut invitations =
+        node.ask(("GET", NODE_INVITATIONS), None).await?.items::<ListedNodeInvitation>("invitations")?;
     if !node.json {
         invitations.iter_mut().for_each(|(invitation, row)| row["expires"] = time(invitation.expires).into());
     }
@@ -120,7 +127,7 @@ pub(super) async fn list_of_nodes(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 /// `symbolon node revoke-invitation`, with an ID or with the invitation itself, which is not sent to the node.
-pub(super) async fn revoke_of_node(node: &RemoteNode, invitation: &str, wait: &WaitArgs) -> Result<(), Failure> {
+pub(super) async fn revoke_for_node(node: &RemoteNode, invitation: &str, wait: &WaitArgs) -> Result<(), Failure> {
     let id = join::read(invitation).map(|(_, invitation)| invitation.id(&provider::production()));
-    revoke(node, OF_NODES, id.as_deref().unwrap_or(invitation), wait).await
+    revoke(node, NODE_INVITATIONS, id.as_deref().unwrap_or(invitation), wait).await
 }

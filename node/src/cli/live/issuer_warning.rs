@@ -2,7 +2,7 @@
 
 use symbolon_api::status::ClusterStatus;
 
-use super::reach::RemoteNode;
+use super::connection::RemoteNode;
 use super::show;
 
 /// The warning's stable name in JSON output.

@@ -1,11 +1,11 @@
-//! Signing keys, by command.
+//! `symbolon key`: lists, rotates and revokes signing keys.
 
 use clap::Subcommand;
 use symbolon_api::keys::SigningKeyInfo;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, field};
-use super::{WaitArgs, all, change, list, made};
+use super::{WaitArgs, change, fetch_all, list, submit};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -37,13 +37,13 @@ impl KeyCommand {
                 list::<SigningKeyInfo>(node, "keys", &[field("kid"), field("stage"), field("owner")]).await
             }
             KeyCommand::Show { kid } => {
-                let all = all::<SigningKeyInfo>(node, "keys").await?;
+                let all = fetch_all::<SigningKeyInfo>(node, "keys").await?;
                 let unknown = || Failure::Failed(format!("signing key {kid:?} not found: see `symbolon key list`"));
                 let (_, key) = all.iter().find(|(key, _)| key.kid == kid).ok_or_else(unknown)?;
                 if node.json { show::json(key) } else { show::fields(key) }
             }
             KeyCommand::Rotate(wait) => {
-                let applied = made(node, ("POST", "/api/admin/keys/rotate"), None, &wait).await?;
+                let applied = submit(node, ("POST", "/api/admin/keys/rotate"), None, &wait).await?;
                 let pending = "a key rotation is in progress: see `symbolon key list`";
                 applied.report(node, "published a new signing key", pending).await.map(drop)
             }

@@ -8,8 +8,8 @@ use symbolon_api::error::ErrorBody;
 use symbolon_core::state::MAX_APP_LOGO_BYTES;
 use symbolon_server::setup::branding::Logo;
 
-use super::reach::{RemoteNode, segment};
-use super::{WaitArgs, applied, change_or, clients};
+use super::connection::{RemoteNode, segment};
+use super::{WaitArgs, change_or, clients, read_receipt};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
 
@@ -30,7 +30,7 @@ pub(in crate::cli) struct LogoArgs {
 impl LogoArgs {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let logo = self.file.as_deref().map(read).transpose()?;
-        let id = clients::id_of(node, &self.name).await?;
+        let id = clients::resolve_id(node, &self.name).await?;
         let path = format!("/api/admin/clients/{}/logo", segment(&id));
         let Some(logo) = logo else {
             let (done, unchanged) = (format!("removed the logo of {id}"), format!("{id} has no uploaded logo"));
@@ -43,7 +43,7 @@ impl LogoArgs {
             return Err(Failure::Failed(error.message));
         }
         let answer = answer.success(&node.origin).map_err(Failure::Failed)?;
-        let applied = applied(Reply::new(&node.origin, endpoint, answer.body), &self.wait)?;
+        let applied = read_receipt(Reply::new(&node.origin, endpoint, answer.body), &self.wait)?;
         let unchanged = format!("nothing changed: {id} already has this logo");
         applied.report(node, &format!("saved the logo of {id}"), &unchanged).await.map(drop)
     }

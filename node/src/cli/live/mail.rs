@@ -4,7 +4,7 @@ use clap::Subcommand;
 use serde_json::json;
 use symbolon_api::mail::{TestMailBody, TestMailResult};
 
-use super::reach::RemoteNode;
+use super::connection::RemoteNode;
 use super::show;
 use crate::cli::Failure;
 

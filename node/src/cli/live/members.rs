@@ -17,10 +17,10 @@ use symbolon_core::crypto::SigningKey;
 use symbolon_core::state::{Statement, StatementKind};
 use zeroize::Zeroizing;
 
-use super::changed::Since;
+use super::changed::SinceArgs;
+use super::connection::{RemoteNode, now, segment};
 use super::issuer_warning::IssuerWarning;
 use super::password::{self, MAX_REQUIRED_CHARS};
-use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
 use super::{WaitArgs, change, invitations};
 use crate::cli::{Failure, ask_password};
@@ -29,10 +29,10 @@ use symbolon_server::crypto::provider as crypto;
 
 /// How long a leaving node waits until other members have vouched for the nodes that it invited, and the pause between
 /// two checks.
-const PATIENCE: Duration = Duration::from_secs(15);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
-/// Statements in one request.
-const AT_ONCE: usize = 16;
+/// The maximum number of membership statements in one request.
+const BATCH_SIZE: usize = 16;
 /// The lengths at which a generated password is tried. Only the node knows the policy that it enforces.
 const PASSWORD_CHARS: [usize; 4] = [24, 32, 64, MAX_REQUIRED_CHARS];
 
@@ -62,11 +62,11 @@ pub(in crate::cli) enum NodeCommand {
     /// Permanently expel nodes from the cluster. Requires the cluster key.
     ///
     /// Members reject all messages from an expelled node.
-    Expel(Expulsion),
+    Expel(ExpelArgs),
     /// List recently changed entries, such as users and apps, and who changed them, according to this node's audit log.
     ///
     /// After expelling a node, run this command on every member, because each may have received different changes.
-    Changed(Since),
+    Changed(SinceArgs),
     /// Re-sign every membership with the cluster key.
     ///
     /// Afterwards no member depends on the node that invited it, so any node can leave.
@@ -87,7 +87,7 @@ pub(in crate::cli) enum NodeCommand {
 
 /// Who goes, and what else.
 #[derive(clap::Args)]
-pub(in crate::cli) struct Expulsion {
+pub(in crate::cli) struct ExpelArgs {
     /// The names or IDs of the nodes to expel.
     #[arg(required = true, value_name = "NODE")]
     nodes: Vec<String>,
@@ -99,7 +99,7 @@ pub(in crate::cli) struct Expulsion {
     #[arg(long)]
     compromised: bool,
     #[command(flatten)]
-    since: Since,
+    since: SinceArgs,
     #[command(flatten)]
     wait: WaitArgs,
 }
@@ -110,7 +110,7 @@ struct Membership {
     /// Nodes that left by themselves. An attacker who stole a node may have made it leave.
     left: Vec<Member>,
     /// Nodes that were expelled with the cluster key.
-    put_out: Vec<Member>,
+    expelled: Vec<Member>,
     cluster_key: Option<String>,
 }
 
@@ -122,29 +122,29 @@ impl NodeCommand {
                 // The warning comes first, because the cluster key's message leads directly to the invitation.
                 IssuerWarning::fetch(node).await.iter().for_each(IssuerWarning::print);
                 warn_if_unconfirmed(node).await;
-                let (mut made, mut key) = (invite().await, None);
-                if made.is_err() {
-                    key = begin_cluster(node).await?;
+                let (mut reply, mut key) = (invite().await, None);
+                if reply.is_err() {
+                    key = init_cluster_key(node).await?;
                 }
                 if let Some(key) = &key {
                     if !node.json {
                         eprintln!("{}\nInvitation:", &*key_notice(key));
                     }
-                    made = invite().await;
+                    reply = invite().await;
                 }
-                let mut made = made?;
-                let NodeInvitation { invitation, .. } = made.decode()?;
+                let mut reply = reply?;
+                let NodeInvitation { invitation, .. } = reply.decode()?;
                 if let Some(key) = key.filter(|_| node.json) {
-                    made.json["cluster_key"] = json!(&*key);
+                    reply.json["cluster_key"] = json!(&*key);
                 }
                 match node.json {
-                    true => show::json(&made.json),
+                    true => show::json(&reply.json),
                     false => show::line(&invitation),
                 }
             }
-            NodeCommand::Invitations => invitations::list_of_nodes(node).await,
+            NodeCommand::Invitations => invitations::list_for_nodes(node).await,
             NodeCommand::RevokeInvitation { invitation, wait } => {
-                invitations::revoke_of_node(node, &invitation, &wait).await
+                invitations::revoke_for_node(node, &invitation, &wait).await
             }
             NodeCommand::CreateKey => create_key(node).await,
             NodeCommand::List if node.json => {
@@ -159,13 +159,16 @@ impl NodeCommand {
             NodeCommand::Expel(expulsion) => expel(node, expulsion).await,
             NodeCommand::Renew(wait) => {
                 let known = Membership::read(node).await?;
-                let key = known.key()?;
-                // The `Anew` statement is signed first and sent last: until it arrives, older statements stay valid.
-                let anew = known.members.first().map(|member| says(&*key, StatementKind::Reset, member));
-                let all =
-                    known.members.iter().map(|member| says(&*key, StatementKind::Admit, member)).collect::<Vec<_>>();
-                let said = all.into_iter().chain(anew).collect::<Result<_, _>>()?;
-                tell(node, said, &wait, "re-signed all memberships").await
+                let key = known.prompt_key()?;
+                // The `Reset` statement is signed first and sent last: until it arrives, older statements stay valid.
+                let reset = known.members.first().map(|member| sign_statement(&*key, StatementKind::Reset, member));
+                let all = known
+                    .members
+                    .iter()
+                    .map(|member| sign_statement(&*key, StatementKind::Admit, member))
+                    .collect::<Vec<_>>();
+                let signed = all.into_iter().chain(reset).collect::<Result<_, _>>()?;
+                send_statements(node, signed, &wait, "re-signed all memberships").await
             }
         }
     }
@@ -183,12 +186,12 @@ async fn warn_if_unconfirmed(node: &RemoteNode) {
 }
 
 async fn create_key(node: &RemoteNode) -> Result<(), Failure> {
-    if node.own().is_none() {
-        let why = "the cluster key can only be created on the node's host: run this command there, without --url";
-        return Err(Failure::Usage(why.into()));
+    if node.local_identity().is_none() {
+        let message = "the cluster key can only be created on the node's host: run this command there, without --url";
+        return Err(Failure::Usage(message.into()));
     }
     let exists = "the cluster key already exists: to add a node, run `symbolon node invite` or use the console";
-    let key = begin_cluster(node).await?.ok_or_else(|| Failure::Failed(exists.into()))?;
+    let key = init_cluster_key(node).await?.ok_or_else(|| Failure::Failed(exists.into()))?;
     if node.json { show::json(&json!({ "cluster_key": &*key })) } else { show::line(&key_notice(&key)) }
 }
 
@@ -200,8 +203,8 @@ fn key_notice(key: &str) -> Zeroizing<String> {
 }
 
 /// Gives a lone node on this machine its cluster key, if it was set up without one. The caller must print the key.
-async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, Failure> {
-    let Some((id, file)) = node.own() else { return Ok(None) };
+async fn init_cluster_key(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, Failure> {
+    let Some((id, file)) = node.local_identity() else { return Ok(None) };
     if Membership::read(node).await?.cluster_key.is_some() {
         return Ok(None);
     }
@@ -209,13 +212,14 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
     let first = Statement::sign(&*key, &key.public(), (StatementKind::Admit, id), None, now());
     let statement = URL_SAFE_NO_PAD.encode(first.to_bytes());
     if let Err(refusal) = node.ask(("POST", "/api/admin/members/found"), Some(&json!(Founding { statement }))).await {
-        // The answer may have been lost after the node accepted the key. Then the key has to be shown here, since nobody else would ever know it.
+        // The response may have been lost after the node accepted the key. The key must then still be shown, because
+        // this is its only copy.
         let current = Membership::read(node).await.ok().and_then(|known| known.cluster_key);
         if current != Some(URL_SAFE_NO_PAD.encode(key.public())) {
             return Err(refusal);
         }
     }
-    let shown = Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]));
+    let encoded = Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]));
     // Without the cluster file the node finds the key on its disk, and writes the file when it starts again.
     if let Err(problem) = (ClusterFile { key: key.public(), statements: vec![first] }).write(file) {
         eprintln!(
@@ -223,11 +227,11 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
             file.display()
         );
     }
-    Ok(Some(shown))
+    Ok(Some(encoded))
 }
 
 async fn leave(node: &RemoteNode) -> Result<(), Failure> {
-    let begun = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     loop {
         let answer = node.ask(("POST", "/api/admin/members/leave"), None).await?;
         let LeaveResult { state, resting_on_it, audit_log } = answer.decode()?;
@@ -237,20 +241,20 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
                  the output of `symbolon audit --here --json --limit 500000`"
             );
         }
-        let resting = node.names(&resting_on_it.unwrap_or_default()).await;
+        let dependents = node.names(&resting_on_it.unwrap_or_default()).await;
         match state.as_str() {
             "left" if node.json => return show::json(&answer.json),
             "left" => return show::line("left the cluster: stop this node, and delete its identity and data"),
-            "waits" if audit_log.is_some() || begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
+            "waits" if audit_log.is_some() || started.elapsed() < LEAVE_TIMEOUT => tokio::time::sleep(POLL).await,
             "waits" => {
                 let problem = "still depend on this node for their membership, and none of the members that could \
                      re-sign it is reachable";
-                return Err(Failure::Failed(format!("members{resting} {problem}: try again later")));
+                return Err(Failure::Failed(format!("members{dependents} {problem}: try again later")));
             }
             _ => {
-                let right = "run `symbolon node renew` first, which requires the cluster key";
+                let remedy = "run `symbolon node renew` first, which requires the cluster key";
                 return Err(Failure::Failed(format!(
-                    "members{resting} depend on this node for their membership: {right}"
+                    "members{dependents} depend on this node for their membership: {remedy}"
                 )));
             }
         }
@@ -259,12 +263,12 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
 
 async fn expel(
     node: &RemoteNode,
-    Expulsion { nodes, keep, compromised, since, wait }: Expulsion,
+    ExpelArgs { nodes, keep, compromised, since, wait }: ExpelArgs,
 ) -> Result<(), Failure> {
-    if compromised && node.is_known_elsewhere() {
-        let why = "--compromised revokes all sessions and API tokens, including the one that --url uses: run the command on a \
+    if compromised && node.has_cluster_credentials() {
+        let message = "--compromised revokes all sessions and API tokens, including the one that --url uses: run the command on a \
          member's host";
-        return Err(Failure::Usage(why.into()));
+        return Err(Failure::Usage(message.into()));
     }
     let known = Membership::read(node).await?;
     let leaving = nodes.iter().map(|name| known.find_leaving(name, compromised)).collect::<Result<Vec<_>, _>>()?;
@@ -275,28 +279,28 @@ async fn expel(
     }
     // The command signs a membership statement for each member that stays. A member that the cluster key never signed
     // for may have been invented by a compromised node.
-    let doubtful = known
+    let unverified = known
         .members
         .iter()
         .filter(|member| !member.by_cluster_key && !is_in(member, &leaving) && !is_in(member, &kept));
-    let doubtful: Vec<String> = doubtful.map(described).collect();
-    if !doubtful.is_empty() {
+    let unverified: Vec<String> = unverified.map(describe).collect();
+    if !unverified.is_empty() {
         return Err(Failure::Usage(format!(
             "these members were admitted without the cluster key, so a compromised node could have added \
              them:\n  {}\n\
              For each one, either pass --keep NODE or add it to the nodes to expel",
-            doubtful.join("\n  ")
+            unverified.join("\n  ")
         )));
     }
-    let key = known.key()?;
+    let key = known.prompt_key()?;
     let staying = known.members.iter().filter(|member| !is_in(member, &leaving));
     // Statements for the remaining members go first, or the queried node might be left alone in between.
-    let said = staying.map(|member| says(&*key, StatementKind::Admit, member));
-    let said = said
-        .chain(leaving.iter().map(|member| says(&*key, StatementKind::Remove, member)))
+    let signed = staying.map(|member| sign_statement(&*key, StatementKind::Admit, member));
+    let signed = signed
+        .chain(leaving.iter().map(|member| sign_statement(&*key, StatementKind::Remove, member)))
         .collect::<Result<_, _>>()?;
-    let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
-    let expelled = tell(node, said, &wait, &format!("expelled {}", out.join(", "))).await;
+    let out: Vec<String> = leaving.iter().map(|member| describe(member)).collect();
+    let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     if !compromised {
         expelled?;
@@ -304,12 +308,12 @@ async fn expel(
         return if since.is_given() { since.read(node, &ids).await?.show(node) } else { Ok(()) };
     }
     // A slow peer must not delay the resets.
-    if !matches!(expelled, Ok(()) | Err(Failure::Lagging(_))) {
+    if !matches!(expelled, Ok(()) | Err(Failure::Unreplicated(_))) {
         return expelled;
     }
     // The changed entries are read first, because the next steps change entries, too.
     let changed = since.read(node, &ids).await;
-    let mut steps = start_over(node, &out).await;
+    let mut steps = reset_after_compromise(node, &out).await;
     steps.push(changed.and_then(|changed| changed.show(node)));
     let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
     if problems.is_empty() {
@@ -326,10 +330,10 @@ fn advise(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
-    let places: Vec<&str> = out.iter().filter_map(|member| member.address.as_deref()).collect();
-    let places = if places.is_empty() { "the node's address".to_owned() } else { places.join(", ") };
+    let addresses: Vec<&str> = out.iter().filter_map(|member| member.address.as_deref()).collect();
+    let addresses = if addresses.is_empty() { "the node's address".to_owned() } else { addresses.join(", ") };
     show::line(&format!(
-        "Remove {places} from your load balancer, and stop Symbolon there. An expelled node issues no \
+        "Remove {addresses} from your load balancer, and stop Symbolon there. An expelled node issues no \
          tokens, and its /readyz returns 503.\n\
          If the node may have been compromised, run this command again with --compromised."
     ))
@@ -337,7 +341,7 @@ fn advise(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
 
 /// Invalidates everything that an attacker with a stolen node may have read or made, as far as a command can.
 /// Every step can be repeated, and runs even if an unrelated one has failed. Returns the outcome of each.
-async fn start_over(node: &RemoteNode, out: &[String]) -> Vec<Result<(), Failure>> {
+async fn reset_after_compromise(node: &RemoteNode, out: &[String]) -> Vec<Result<(), Failure>> {
     let done = "revoked all sessions, and replaced the wrapping keys";
     let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &WaitArgs::default(), done).await;
     let mut steps = Vec::new();
@@ -415,7 +419,7 @@ async fn list_secrets(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 /// Describes a member by more than its name, which the member chose itself.
-fn described(member: &Member) -> String {
+fn describe(member: &Member) -> String {
     let Member { name, node_id, address, brought_in_by, .. } = member;
     let by: Vec<&str> = brought_in_by.iter().map(String::as_str).collect();
     format!("{name} ({node_id}, at {}, admitted by {})", address.as_deref().unwrap_or("?"), by.join(" and "))
@@ -423,12 +427,12 @@ fn described(member: &Member) -> String {
 
 /// Sends statements of the cluster key to a node, in several requests. Only the last one waits for other nodes, which receive the earlier
 /// statements before it.
-async fn tell(node: &RemoteNode, said: Vec<String>, wait: &WaitArgs, done: &str) -> Result<(), Failure> {
+async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs, done: &str) -> Result<(), Failure> {
     let path = "/api/admin/members/statements";
     // The last request is full, so that an interruption does not separate the removals at the end.
-    let (first, last) = said.split_at(said.len().saturating_sub(AT_ONCE));
-    for some in first.chunks(AT_ONCE) {
-        node.ask(("POST", path), Some(&json!(Statements { statements: some.to_vec() }))).await?;
+    let (first, last) = signed.split_at(signed.len().saturating_sub(BATCH_SIZE));
+    for batch in first.chunks(BATCH_SIZE) {
+        node.ask(("POST", path), Some(&json!(Statements { statements: batch.to_vec() }))).await?;
     }
     change(node, ("POST", path), Some(&json!(Statements { statements: last.to_vec() })), wait, done).await.map(drop)
 }
@@ -436,12 +440,12 @@ async fn tell(node: &RemoteNode, said: Vec<String>, wait: &WaitArgs, done: &str)
 impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
         let MemberList { members, left, put_out, cluster_key, .. } = node.get("/api/admin/members").await?;
-        Ok(Membership { members, left, put_out: put_out.unwrap_or_default(), cluster_key })
+        Ok(Membership { members, left, expelled: put_out.unwrap_or_default(), cluster_key })
     }
 
     /// Prints the members, and the nodes that recently left or were expelled.
     fn show(&self) -> Result<(), Failure> {
-        let gone = self.left.iter().chain(&self.put_out).filter(|node| node.listed == Some(true));
+        let gone = self.left.iter().chain(&self.expelled).filter(|node| node.listed == Some(true));
         let row = |node: &Member| {
             let standing = match node.standing.as_deref() {
                 Some("put_out") => "expelled",
@@ -457,7 +461,7 @@ impl Membership {
     }
 
     /// Asks the operator for the cluster key.
-    fn key(&self) -> Result<Arc<dyn SigningKey>, Failure> {
+    fn prompt_key(&self) -> Result<Arc<dyn SigningKey>, Failure> {
         let typed = ask_password("Cluster key")?;
         let scalar = URL_SAFE_NO_PAD.decode(typed.trim()).ok().map(Zeroizing::new);
         let scalar = scalar.and_then(|bytes| <[u8; 32]>::try_from(bytes.as_slice()).ok().map(Zeroizing::new));
@@ -479,16 +483,16 @@ impl Membership {
 
     /// The node to expel: a member, or a node that left by itself. A node that was expelled before can only be reported as compromised.
     fn find_leaving(&self, name: &str, compromised: bool) -> Result<&Member, Failure> {
-        let is_called = |member: &Member| member.node_id == name || member.name == name;
-        if self.members.iter().any(is_called) {
+        let is_match = |member: &Member| member.node_id == name || member.name == name;
+        if self.members.iter().any(is_match) {
             return find(&self.members, name);
         }
-        match self.put_out.iter().any(is_called) && !self.left.iter().any(is_called) {
+        match self.expelled.iter().any(is_match) && !self.left.iter().any(is_match) {
             false => find(&self.left, name),
-            true if compromised => find(&self.put_out, name),
+            true if compromised => find(&self.expelled, name),
             true => {
-                let right = "if it was compromised, pass --compromised";
-                Err(Failure::Failed(format!("{name} has already been expelled: {right}")))
+                let remedy = "if it was compromised, pass --compromised";
+                Err(Failure::Failed(format!("{name} has already been expelled: {remedy}")))
             }
         }
     }
@@ -504,7 +508,7 @@ fn find<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure> {
             Err(Failure::Failed(format!("no current or former member is named {name:?}: see `symbolon node list`")))
         }
         (_, several) => {
-            let several: Vec<String> = several.iter().map(|member| described(member)).collect();
+            let several: Vec<String> = several.iter().map(|member| describe(member)).collect();
             Err(Failure::Failed(format!(
                 "several members are named {name:?}, so use the node ID instead: {}",
                 several.join(", ")
@@ -513,10 +517,10 @@ fn find<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure> {
     }
 }
 
-/// A statement of the cluster key about this member.
-fn says(key: &dyn SigningKey, word: StatementKind, member: &Member) -> Result<String, Failure> {
+/// Signs a membership statement about this member with the cluster key, and encodes it.
+fn sign_statement(key: &dyn SigningKey, kind: StatementKind, member: &Member) -> Result<String, Failure> {
     let node: Option<NodeId> = member.node_id.parse().ok();
     let node = node.ok_or_else(|| Failure::Failed("the node returned a member without a valid ID".into()))?;
-    let said = Statement::sign(key, &key.public(), (word, node), None, now());
-    Ok(URL_SAFE_NO_PAD.encode(said.to_bytes()))
+    let signed = Statement::sign(key, &key.public(), (kind, node), None, now());
+    Ok(URL_SAFE_NO_PAD.encode(signed.to_bytes()))
 }

@@ -1,5 +1,5 @@
-//! Commands on a running cluster. Each asks one node over HTTP, exactly as any administrator can, and reports which
-//! nodes hold a change.
+//! Commands for a running cluster. Each calls one node's admin API over HTTP, and reports the peers to which a change
+//! has replicated.
 
 mod api_tokens;
 mod app_passwords;
@@ -10,7 +10,9 @@ mod changed;
 mod check;
 mod clients;
 mod cluster_settings;
+mod collections;
 mod configuration;
+mod connection;
 mod directory;
 mod edit;
 mod fields;
@@ -28,17 +30,15 @@ pub(super) mod members;
 mod names;
 mod offboarding;
 mod password;
-mod plain;
 mod protocol_apps;
-mod reach;
 mod recipes;
 mod recovery;
 mod saml;
-mod saved;
+mod saved_session;
 mod settings;
 mod show;
-mod span;
 mod status;
+mod time_args;
 mod users;
 
 use std::time::Duration;
@@ -47,15 +47,15 @@ use clap::{ArgMatches, Subcommand};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use symbolon_api::page::{Listed, Pagination};
+use symbolon_api::page::{PageItem, Pagination};
 use symbolon_api::receipt::Receipt;
 
-pub(super) use plain::commands as plain_commands;
-pub(super) use reach::Reach;
+pub(super) use collections::commands as plain_commands;
+pub(super) use connection::GlobalArgs;
 
 use super::reply::Reply;
 use super::{Failure, variable};
-use reach::{RemoteNode, TOKEN_VARIABLE};
+use connection::{RemoteNode, TOKEN_VARIABLE};
 use show::TableColumn;
 
 /// A command on a running cluster.
@@ -64,7 +64,7 @@ pub(super) enum LiveCommand {
     /// Sign in to a remote node.
     ///
     /// The session is saved in a file that only you can read.
-    Login(saved::LoginArgs),
+    Login(saved_session::LoginArgs),
     /// Sign out of a remote node, and delete the saved session.
     Logout,
     /// Manage users.
@@ -151,8 +151,8 @@ pub(super) struct WaitArgs {
     timeout: Option<f64>,
 }
 
-/// How long a command waits for peers by default. Peers that can be reached hold a change within milliseconds.
-const SOON: Duration = Duration::from_millis(500);
+/// How long a command waits for peers by default. Reachable peers store a change within milliseconds.
+const DEFAULT_WAIT: Duration = Duration::from_millis(500);
 /// The default timeout of `--wait`.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest time that a node waits for its peers.
@@ -161,7 +161,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 impl WaitArgs {
     fn timeout(&self) -> Result<Duration, Failure> {
         match self.timeout {
-            None => Ok(if self.wait.is_some() { WAIT_TIMEOUT } else { SOON }),
+            None => Ok(if self.wait.is_some() { WAIT_TIMEOUT } else { DEFAULT_WAIT }),
             Some(seconds) => Duration::try_from_secs_f64(seconds)
                 .map(|timeout| timeout.min(MAX_TIMEOUT))
                 .map_err(|_| Failure::Usage("--timeout must be a number of seconds, such as 5 or 0.5".into())),
@@ -183,47 +183,47 @@ impl WaitArgs {
 /// The commands that accept field arguments, each with its fields.
 pub(super) fn fields_of_commands() -> impl Iterator<Item = (&'static str, &'static str, fields::Fields)> {
     let of_clients = [("app", "set"), ("client", "add"), ("client", "set")];
-    let of_clients = of_clients.map(|(thing, verb)| (thing, verb, clients::known_fields()));
+    let of_clients = of_clients.map(|(noun, verb)| (noun, verb, clients::known_fields()));
     let of_users = ["add", "invite", "set"].map(|verb| ("user", verb, users::known_fields()));
     let of_groups = ["add", "set"].map(|verb| ("group", verb, groups::known_fields()));
     of_clients.into_iter().chain(of_users).chain(of_groups)
 }
 
 /// Runs a command.
-pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
+pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Failure> {
     if let LiveCommand::User(user) = &command
-        && let Some(outcome) = user.alone()
+        && let Some(outcome) = user.run_offline()
     {
         return outcome;
     }
     if matches!(command, LiveCommand::Login(_) | LiveCommand::Logout) && variable(TOKEN_VARIABLE).is_some() {
-        let why = "is set, so commands use the API token instead of a session: unset it to sign in or out";
-        return Err(Failure::Usage(format!("{TOKEN_VARIABLE} {why}")));
+        let message = "is set, so commands use the API token instead of a session: unset it to sign in or out";
+        return Err(Failure::Usage(format!("{TOKEN_VARIABLE} {message}")));
     }
     if let LiveCommand::Login(login) = command {
-        return login.run(reach);
+        return login.run(globals);
     }
-    if matches!(command, LiveCommand::Logout) && reach.url.is_empty() {
+    if matches!(command, LiveCommand::Logout) && globals.url.is_empty() {
         return Err(Failure::Usage("logout requires --url, such as --url https://id.example.org".into()));
     }
     if let LiveCommand::Check(check) = command {
-        return in_runtime(check.run(reach));
+        return in_runtime(check.run(globals));
     }
     if let LiveCommand::Recipe(recipe) = command {
-        return recipe.run(reach);
+        return recipe.run(globals);
     }
     if let LiveCommand::Settings(cluster_settings::SettingsCommand::Presets) = command {
-        return cluster_settings::presets(reach.json);
+        return cluster_settings::presets(globals.json);
     }
     if let LiveCommand::Status(status) = &command
         && status.check
     {
-        return in_runtime(status.check(reach));
+        return in_runtime(status.check(globals));
     }
-    with_node(reach, async |node| match command {
+    with_node(globals, async |node| match command {
         LiveCommand::Login(_) | LiveCommand::Check(_) | LiveCommand::Recipe(_) => Ok(()),
-        LiveCommand::App(command) => command.run(node, reach).await,
-        LiveCommand::Logout => saved::log_out(node).await,
+        LiveCommand::App(command) => command.run(node, globals).await,
+        LiveCommand::Logout => saved_session::log_out(node).await,
         LiveCommand::User(command) => command.run(node).await,
         LiveCommand::Group(command) => command.run(node).await,
         LiveCommand::Import(command) => command.run(node).await,
@@ -241,23 +241,23 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,
-        LiveCommand::Why { user, app } => clients::why(node, &user, &app).await,
+        LiveCommand::Why { user, app } => clients::explain_access(node, &user, &app).await,
     })
 }
 
 /// Runs a command about members.
-pub(super) fn run_members(command: members::NodeCommand, reach: &Reach) -> Result<(), Failure> {
-    with_node(reach, async |node| command.run(node).await)
+pub(super) fn run_members(command: members::NodeCommand, globals: &GlobalArgs) -> Result<(), Failure> {
+    with_node(globals, async |node| command.run(node).await)
 }
 
 /// Runs a command of a plain collection, if these arguments name such a command.
-pub(super) fn run_plain(matches: &ArgMatches, reach: &Reach) -> Option<Result<(), Failure>> {
-    let command = plain::matched(matches)?;
-    Some(with_node(reach, async |node| command.run(node).await))
+pub(super) fn run_plain(matches: &ArgMatches, globals: &GlobalArgs) -> Option<Result<(), Failure>> {
+    let command = collections::from_matches(matches)?;
+    Some(with_node(globals, async |node| command.run(node).await))
 }
 
-fn with_node(reach: &Reach, act: impl AsyncFnOnce(&RemoteNode) -> Result<(), Failure>) -> Result<(), Failure> {
-    in_runtime(async { act(&reach.node()?).await })
+fn with_node(globals: &GlobalArgs, act: impl AsyncFnOnce(&RemoteNode) -> Result<(), Failure>) -> Result<(), Failure> {
+    in_runtime(async { act(&globals.node()?).await })
 }
 
 fn in_runtime(act: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
@@ -268,7 +268,7 @@ fn in_runtime(act: impl Future<Output = Result<(), Failure>>) -> Result<(), Fail
 
 const UNCHANGED: &str = "nothing changed: the stored values already match";
 
-/// Requests a change, then prints what was done and which nodes hold the change.
+/// Requests a change, then prints the result and the peers to which it has replicated.
 async fn change(
     node: &RemoteNode,
     endpoint: (&str, &str),
@@ -276,7 +276,7 @@ async fn change(
     wait: &WaitArgs,
     done: &str,
 ) -> Result<Reply, Failure> {
-    let applied = made(node, endpoint, body, wait).await?;
+    let applied = submit(node, endpoint, body, wait).await?;
     applied.report(node, done, UNCHANGED).await
 }
 
@@ -288,19 +288,19 @@ async fn change_or(
     done: &str,
     unchanged: &str,
 ) -> Result<(), Failure> {
-    let applied = made(node, endpoint, None, wait).await?;
+    let applied = submit(node, endpoint, None, wait).await?;
     applied.report(node, done, &format!("nothing changed: {unchanged}")).await.map(drop)
 }
 
 /// A change that the node has applied.
-struct Applied {
+struct AppliedChange {
     reply: Reply,
     receipt: Receipt,
     /// A failure if the change reached fewer peers than `--wait` requires.
     replicated: Result<(), Failure>,
 }
 
-impl Applied {
+impl AppliedChange {
     /// Prints the response as JSON, or else its [summary](Applied::summarize).
     async fn report(self, node: &RemoteNode, done: &str, unchanged: &str) -> Result<Reply, Failure> {
         match node.json {
@@ -313,7 +313,7 @@ impl Applied {
     /// Prints one of two sentences, depending on whether the request changed anything, and the node's warning.
     async fn summarize(&self, node: &RemoteNode, done: &str, unchanged: &str) -> Result<(), Failure> {
         match self.receipt.changed {
-            true => show::line(&format!("{done}{}", holders(node, &self.receipt).await))?,
+            true => show::line(&format!("{done}{}", replication_note(node, &self.receipt).await))?,
             false => show::line(unchanged)?,
         }
         let warning = self.receipt.warning.as_deref();
@@ -322,33 +322,33 @@ impl Applied {
 }
 
 /// Requests a change without printing anything.
-async fn made(
+async fn submit(
     node: &RemoteNode,
     (method, path): (&str, &str),
     body: Option<&Value>,
     wait: &WaitArgs,
-) -> Result<Applied, Failure> {
+) -> Result<AppliedChange, Failure> {
     let path = format!("{path}{}", wait.query()?);
-    applied(node.ask((method, &path), body).await?, wait)
+    read_receipt(node.ask((method, &path), body).await?, wait)
 }
 
 /// Reads the receipt in the response to a change.
-fn applied(reply: Reply, wait: &WaitArgs) -> Result<Applied, Failure> {
+fn read_receipt(reply: Reply, wait: &WaitArgs) -> Result<AppliedChange, Failure> {
     let receipt: Receipt = reply.decode()?;
     if receipt.unreplicated_revocation == Some(true) {
         warn_of_unreplicated_revocation();
     }
-    let (held, peers) = (receipt.held_by.len(), receipt.peers);
+    let (acks, peers) = (receipt.held_by.len(), receipt.peers);
     let replicated = match wait.wait.is_some() && !receipt.concern_met {
-        true => Err(Failure::Lagging(format!(
-            "the change was applied and will continue to replicate, but after {} s it had reached {held} \
+        true => Err(Failure::Unreplicated(format!(
+            "the change was applied and will continue to replicate, but after {} s it had reached {acks} \
              of {peers} peers, which does not satisfy --wait {}",
             wait.timeout()?.as_secs_f64(),
             wait.wait.as_deref().unwrap_or_default()
         ))),
         false => Ok(()),
     };
-    Ok(Applied { reply, receipt, replicated })
+    Ok(AppliedChange { reply, receipt, replicated })
 }
 
 /// Prints the warning once, even if the command makes several changes.
@@ -364,12 +364,12 @@ fn warn_of_unreplicated_revocation() {
     });
 }
 
-/// Which nodes hold a change, as the end of a sentence.
-async fn holders(node: &RemoteNode, receipt: &Receipt) -> String {
-    let held = receipt.held_by.len();
+/// Describes how far a change has replicated, as the end of a sentence.
+async fn replication_note(node: &RemoteNode, receipt: &Receipt) -> String {
+    let acks = receipt.held_by.len();
     match receipt.peers {
         0 => "; this node has no peers".to_owned(),
-        peers => format!("; replicated to {held} of {peers} peers{}", node.names(&receipt.held_by).await),
+        peers => format!("; replicated to {acks} of {peers} peers{}", node.names(&receipt.held_by).await),
     }
 }
 
@@ -377,14 +377,17 @@ async fn holders(node: &RemoteNode, receipt: &Receipt) -> String {
 const PAGE_SIZE: usize = 1000;
 
 /// Fetches all entries of a collection, each with its original JSON.
-async fn all<T: DeserializeOwned + Listed>(node: &RemoteNode, name: &str) -> Result<Vec<(T, Value)>, Failure> {
-    all_at(node, &format!("/api/admin/{name}"), name).await
+async fn fetch_all<T: DeserializeOwned + PageItem>(
+    node: &RemoteNode,
+    name: &str,
+) -> Result<Vec<(T, Value)>, Failure> {
+    fetch_all_at(node, &format!("/api/admin/{name}"), name).await
 }
 
-/// Like [`all`], for the list in the field `name` of the pages at `path`.
-async fn all_at<T>(node: &RemoteNode, path: &str, name: &str) -> Result<Vec<(T, Value)>, Failure>
+/// Like [`fetch_all`], for the list in the field `name` of the pages at `path`.
+async fn fetch_all_at<T>(node: &RemoteNode, path: &str, name: &str) -> Result<Vec<(T, Value)>, Failure>
 where
-    T: DeserializeOwned + Listed,
+    T: DeserializeOwned + PageItem,
 {
     let mut all: Vec<(T, Value)> = Vec::new();
     loop {
@@ -405,12 +408,12 @@ fn query_string(query: &impl Serialize) -> String {
 }
 
 /// Shows a list, as a table or as JSON.
-async fn list<T: DeserializeOwned + Listed>(
+async fn list<T: DeserializeOwned + PageItem>(
     node: &RemoteNode,
     name: &str,
     columns: &[TableColumn],
 ) -> Result<(), Failure> {
-    show_list(node, all::<T>(node, name).await?, columns)
+    show_list(node, fetch_all::<T>(node, name).await?, columns)
 }
 
 fn show_list<T>(node: &RemoteNode, entries: Vec<(T, Value)>, columns: &[TableColumn]) -> Result<(), Failure> {
@@ -421,8 +424,8 @@ fn show_list<T>(node: &RemoteNode, entries: Vec<(T, Value)>, columns: &[TableCol
     }
 }
 
-/// Shows one thing with all its fields, after checking that it decodes as `T`.
-async fn one<T: DeserializeOwned>(node: &RemoteNode, path: &str) -> Result<(), Failure> {
+/// Prints one object with all its fields, after checking that it decodes as `T`.
+async fn show_one<T: DeserializeOwned>(node: &RemoteNode, path: &str) -> Result<(), Failure> {
     let reply = node.ask(("GET", path), None).await?;
     reply.decode::<T>()?;
     if node.json { show::json(&reply.json) } else { show::fields(&reply.json) }

@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 use symbolon_api::groups::GroupResponse;
 use symbolon_api::names::{NameConflict, NewName};
-use symbolon_core::state::name::form;
+use symbolon_core::state::name::normalize_name;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{TableColumn, printable};
-use super::{WaitArgs, all, change};
+use super::{WaitArgs, change, fetch_all};
 use crate::cli::Failure;
 
 /// The fields with original names, each with the field that has the current ones after a rename.
@@ -47,7 +47,7 @@ pub(super) fn show_list<T>(
 
 /// The original name of a group, if it exists.
 async fn group_key(node: &RemoteNode, typed: &str) -> Result<Option<String>, Failure> {
-    let answer = node.answer(("GET", &format!("/api/admin/groups/{}", segment(typed))), None).await?;
+    let answer = node.response(("GET", &format!("/api/admin/groups/{}", segment(typed))), None).await?;
     Ok(answer.body["name"].as_str().filter(|_| answer.status == 200).map(str::to_owned))
 }
 
@@ -78,7 +78,7 @@ pub(super) async fn resolve_groups(
     for value in values.iter_mut() {
         if let Some(typed) = value.as_str().filter(|_| GROUP_LISTS.contains(&field) && !is_stored(value)) {
             let mut listed = stored.as_array().into_iter().flatten().filter_map(Value::as_str);
-            let similar = listed.find(|name| is_removal && form(name) == form(typed));
+            let similar = listed.find(|name| is_removal && normalize_name(name) == normalize_name(typed));
             let key = group_key(node, typed).await?;
             *value = key.as_deref().or(similar).unwrap_or(typed).into();
         }
@@ -92,11 +92,11 @@ pub(super) async fn warn_of_undefined(node: &RemoteNode, undefined: &[String]) {
         return;
     }
     // The change is already saved, so a failure here only makes the advice less specific.
-    let groups = all::<GroupResponse>(node, "groups").await.unwrap_or_default();
+    let groups = fetch_all::<GroupResponse>(node, "groups").await.unwrap_or_default();
     for group in undefined {
-        let remedy = match groups.iter().find(|(other, _)| form(&other.name) == form(group)) {
+        let remedy = match groups.iter().find(|(other, _)| normalize_name(&other.name) == normalize_name(group)) {
             Some((other, _)) => format!("if you mean {0}, set `for+={0} for-={group}`", printable(&other.name)),
-            None if ["everyone", "everybody", "all", "any"].contains(&form(group).as_str()) => {
+            None if ["everyone", "everybody", "all", "any"].contains(&normalize_name(group).as_str()) => {
                 "to admit all users, set `'for=*'`".to_owned()
             }
             None => format!("create it with `symbolon group add {group}`"),

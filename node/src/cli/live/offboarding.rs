@@ -5,9 +5,9 @@ use symbolon_api::offboarding::{OffboardingApp, OffboardingRequest, OffboardingS
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change, change_or, span};
+use super::{WaitArgs, change, change_or, time_args};
 use crate::cli::Failure;
 
 #[derive(clap::Args)]
@@ -16,7 +16,7 @@ pub(in crate::cli) struct OffboardArgs {
     name: String,
     /// Schedule the offboarding: a time such as 2031-03-31T17:00+02:00, a date (the end of that day), or a duration
     /// such as 14d. Without an offset, times are in UTC.
-    #[arg(long, value_name = "TIME", value_parser = span::parse_deadline_s)]
+    #[arg(long, value_name = "TIME", value_parser = time_args::parse_deadline_s)]
     at: Option<u64>,
     /// Cancel the scheduled offboarding.
     #[arg(long, conflicts_with = "at")]

@@ -11,14 +11,14 @@ use symbolon_core::state::{AppProtocol, Client};
 use symbolon_server::config::{self, ProxySettings};
 use symbolon_server::net::fetch::Fetcher;
 use symbolon_server::recipes::Values;
+use symbolon_server::recipes::connect::slug;
 use symbolon_server::recipes::protocols::{self, AppRequest, Connection, METADATA_FIELD, NewApp, ProtocolSetup};
-use symbolon_server::recipes::wanted::slug;
 use symbolon_server::saml::REQUESTED_FIELDS;
 
-use super::apps::{Add, WITHOUT, for_whom, register};
+use super::apps::{AddAppArgs, NO_RECIPE, access_note, register};
+use super::connection::{GlobalArgs, RemoteNode, segment};
 use super::fields::FOR;
-use super::reach::{Reach, RemoteNode, segment};
-use super::recipes::authority;
+use super::recipes::private_ca;
 use super::settings::{as_json, print_filled};
 use super::show;
 use crate::cli::Failure;
@@ -36,15 +36,15 @@ pub(super) struct AddArguments {
 
 /// Registers an app, and prints its settings.
 pub(super) async fn add(
-    (node, reach): (&RemoteNode, &Reach),
-    command: &Add,
+    (node, reach): (&RemoteNode, &GlobalArgs),
+    command: &AddAppArgs,
     protocol: AppProtocol,
     arguments: AddArguments,
 ) -> Result<(), Failure> {
     let AddArguments { recipe: named, addresses, mut fields } = arguments;
     let name = slug(&command.name);
     let recipe = protocols::find_recipe(Some(protocol), named.as_deref().unwrap_or(&name)).map(|(_, recipe)| recipe);
-    if let Some(named) = named.filter(|named| recipe.is_none() && named != WITHOUT) {
+    if let Some(named) = named.filter(|named| recipe.is_none() && named != NO_RECIPE) {
         let protocol = protocol.name();
         return Err(Failure::Usage(format!("no {protocol} recipe is named {named:?}: see `symbolon recipe list`")));
     }
@@ -81,7 +81,7 @@ pub(super) async fn add(
     if !node.json {
         notes.push(format!("To show these settings again: symbolon app settings {id}"));
         let notes = notes.iter().map(|note| format!("* {note}"));
-        let notes: Vec<String> = notes.chain((!names_rule).then(|| for_whom(&id, client.groups, None))).collect();
+        let notes: Vec<String> = notes.chain((!names_rule).then(|| access_note(&id, client.groups, None))).collect();
         show::line(&format!("\n{}", notes.join("\n")))?;
     }
     applied.replicated
@@ -101,13 +101,13 @@ impl RegisteredApp<'_> {
     pub(super) async fn print(
         &self,
         node: &RemoteNode,
-        reach: &Reach,
+        reach: &GlobalArgs,
         format: Option<&str>,
     ) -> Result<Vec<String>, Failure> {
         let (setup, client) = (setup(self.protocol)?, self.client()?);
         let path = format!("/api/admin/clients/{}/connection", segment(self.id));
         let mut cluster: AppConnection = node.get(&path).await?;
-        cluster.ca = cluster.ca.or_else(|| authority(reach).map(|(_, pem)| pem));
+        cluster.ca = cluster.ca.or_else(|| private_ca(reach).map(|(_, pem)| pem));
         let connection = Connection::new((self.id, &client), &cluster, self.secret);
         let format = match format {
             Some(name) => protocols::format_named(setup, name).map_err(Failure::Usage)?,

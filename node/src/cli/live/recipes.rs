@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use serde_json::{Value, json};
 
-use super::reach::Reach;
-use super::saved::Saved;
+use super::connection::GlobalArgs;
+use super::saved_session::SavedSession;
 use super::show::{self, column, field};
 use crate::cli::{Failure, settings};
 use symbolon_core::state::AppProtocol;
@@ -36,7 +36,7 @@ pub(in crate::cli) enum RecipeCommand {
 
 impl RecipeCommand {
     /// These commands need no node.
-    pub(super) fn run(&self, reach: &Reach) -> Result<(), Failure> {
+    pub(super) fn run(&self, globals: &GlobalArgs) -> Result<(), Failure> {
         match self {
             RecipeCommand::List => {
                 let row = |(name, recipe): (&str, Recipe)| json!({ "app": name, "protocol": AppProtocol::OpenId.name(), "about": recipe.about, "tried": recipe.tried });
@@ -45,7 +45,7 @@ impl RecipeCommand {
                     json!({ "app": recipe.name, "protocol": protocol.name(), "about": recipe.about, "tried": tried })
                 });
                 let rows: Vec<Value> = recipes::all().map(row).chain(others).collect();
-                match reach.json {
+                match globals.json {
                     true => show::json(&rows.into()),
                     false => show::table(
                         &[field("app"), field("protocol"), field("about"), column("tested with", "tried")],
@@ -55,15 +55,15 @@ impl RecipeCommand {
             }
             RecipeCommand::Show { name } => {
                 let unknown = || {
-                    let meant = nearest(name).map(|known| format!("; did you mean {known}?"));
-                    Failure::Failed(format!("recipe {name:?} not found{}", meant.unwrap_or_default()))
+                    let hint = nearest(name).map(|known| format!("; did you mean {known}?"));
+                    Failure::Failed(format!("recipe {name:?} not found{}", hint.unwrap_or_default()))
                 };
-                let told = found(name)?.map(|recipe| told(name, &recipe));
-                let told = told.or_else(|| describe_protocol_recipe(name)).ok_or_else(unknown)?;
-                if reach.json { show::json(&told) } else { show::fields(&told) }
+                let details = load_recipe(name)?.map(|recipe| describe_recipe(name, &recipe));
+                let details = details.or_else(|| describe_protocol_recipe(name)).ok_or_else(unknown)?;
+                if globals.json { show::json(&details) } else { show::fields(&details) }
             }
             RecipeCommand::Check { file } => {
-                found(&file.to_string_lossy())?;
+                load_recipe(&file.to_string_lossy())?;
                 show::line(&format!("{}: no problems", file.display()))
             }
             RecipeCommand::Docs => show::line(recipes::docs::markdown().trim_end()),
@@ -71,43 +71,43 @@ impl RecipeCommand {
     }
 }
 
-fn told(name: &str, recipe: &Recipe) -> Value {
+fn describe_recipe(name: &str, recipe: &Recipe) -> Value {
     let address = match recipe.addresses {
         Addresses::None => "",
         Addresses::One => " https://ADDRESS",
         Addresses::Several => " https://ADDRESS https://ANOTHER",
     };
     let roles = recipe.role.iter().map(|role| format!("{}={} ({})", role.name, role.group, role.about));
-    let asked = recipe.ask.iter().map(|(name, ask)| {
+    let parameters = recipe.ask.iter().map(|(name, ask)| {
         let default = ask.default.as_deref().unwrap_or("…");
         format!("{name}={default} ({})", ask.about)
     });
     let tried = if recipe.tried.is_empty() { "not yet" } else { &recipe.tried };
-    let mut told = json!({
+    let mut details = json!({
         "app": recipe.title,
         "about": recipe.about,
         "command": format!("symbolon app add {name}{address}{}", recipe.required()),
-        "choices": roles.chain(asked).collect::<Vec<_>>(),
+        "choices": roles.chain(parameters).collect::<Vec<_>>(),
         "settings_as": recipe.ways(),
         "tried": tried,
         "guide": recipe.guide,
         "guide_read": recipe.read.to_string(),
         "source_read": recipe.source,
         "needs": recipe.needs,
-        "default_access": recipe.admitted_groups(&recipe.usual()),
+        "default_access": recipe.admitted_groups(&recipe.default_values()),
         "demotion": recipe.demotion,
-        "notes": recipe.notes(&recipe.usual()),
+        "notes": recipe.notes(&recipe.default_values()),
     });
-    if let Some(told) = told.as_object_mut() {
-        told.retain(|_, value| !value.is_null() && *value != json!("") && *value != json!([]));
+    if let Some(details) = details.as_object_mut() {
+        details.retain(|_, value| !value.is_null() && *value != json!("") && *value != json!([]));
     }
-    told
+    details
 }
 
 fn describe_protocol_recipe(name: &str) -> Option<Value> {
     let (protocol, recipe) = protocols::find_recipe(None, name)?;
     if let Some(recipe) = protocols::saml_recipes().get(name) {
-        let mut description = told(name, recipe);
+        let mut description = describe_recipe(name, recipe);
         description["protocol"] = json!(protocol.name());
         return Some(description);
     }
@@ -122,40 +122,40 @@ fn describe_protocol_recipe(name: &str) -> Option<Value> {
 }
 
 /// The recipe of this name, or in this file; `None` if there is none of the name.
-pub(super) fn found(name: &str) -> Result<Option<Recipe>, Failure> {
+pub(super) fn load_recipe(name: &str) -> Result<Option<Recipe>, Failure> {
     if !name.contains('/') && !name.ends_with(".toml") {
         return Ok(recipes::find(name));
     }
     let text = symbolon_server::config::text(name.as_ref())
         .map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
-    let wrong = |mistakes: Vec<recipes::Mistake>| {
-        let lines: Vec<String> = mistakes.iter().map(|mistake| format!("{name}:{mistake}")).collect();
+    let invalid = |errors: Vec<recipes::RecipeError>| {
+        let lines: Vec<String> = errors.iter().map(|error| format!("{name}:{error}")).collect();
         Failure::Usage(lines.join("\n"))
     };
-    read(&text).map(Some).map_err(wrong)
+    read(&text).map(Some).map_err(invalid)
 }
 
 /// The certificate of this server's CA, if apps do not trust that CA by default: the file beside `tls.cert`, or the one
 /// given to `login --ca`.
-pub(super) fn authority(reach: &Reach) -> Option<(PathBuf, String)> {
-    let path = match reach.url.is_empty() {
-        true => beside(&settings(&reach.place().ok()?).ok()?)?,
-        false => Saved::read(&reach.url).ok()?.ca?,
+pub(super) fn private_ca(globals: &GlobalArgs) -> Option<(PathBuf, String)> {
+    let path = match globals.url.is_empty() {
+        true => local_ca_path(&settings(&globals.config_path().ok()?).ok()?)?,
+        false => SavedSession::read(&globals.url).ok()?.ca?,
     };
-    let text = values::authority_in(&path)?;
+    let text = values::read_private_ca(&path)?;
     Some((path, text))
 }
 
-/// The authority beside the certificate of a node, if it signed the certificate that apps see. `init` leaves an authority there. Apps do not need
-/// it if the operator installed another certificate, if the node uses ACME, or if a proxy does TLS for the node.
-fn beside(settings: &Settings) -> Option<PathBuf> {
+/// The path of the CA certificate that `init` stores next to the node's certificate, if apps need it. They do not if
+/// the operator installed another certificate, the node uses ACME, or a proxy terminates TLS.
+fn local_ca_path(settings: &Settings) -> Option<PathBuf> {
     CertificateFiles::of(settings)
         .filter(|_| settings.callers.proxies.is_empty() && !settings.has_acme_issuer())?
-        .of_authority()
+        .ca_path()
 }
 
 /// The display name of this server (`pages.name`), if the operator chose one.
-pub(super) fn place(reach: &Reach) -> Option<String> {
-    let settings = reach.url.is_empty().then(|| settings(&reach.place().ok()?).ok())??;
+pub(super) fn site_name(globals: &GlobalArgs) -> Option<String> {
+    let settings = globals.url.is_empty().then(|| settings(&globals.config_path().ok()?).ok())??;
     Some(settings.pages_name).filter(|name| !name.is_empty())
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 
-use super::reach::RemoteNode;
+use super::connection::RemoteNode;
 use super::{WaitArgs, change, show};
 use crate::cli::Failure;
 

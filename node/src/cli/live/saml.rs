@@ -8,9 +8,9 @@ use symbolon_api::saml::SamlCertificateInfo;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::reach::{RemoteNode, segment};
+use super::connection::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, all_at, change_or, clients, made};
+use super::{WaitArgs, change_or, clients, fetch_all_at, submit};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/saml-certificates";
@@ -68,7 +68,7 @@ impl SamlCommand {
                 }
             }
             SamlCommand::Create(wait) => {
-                let applied = made(node, ("POST", PATH), None, &wait).await?;
+                let applied = submit(node, ("POST", PATH), None, &wait).await?;
                 let info: SamlCertificateInfo = applied.reply.decode()?;
                 let done = format!("created SAML certificate {}", show::printable(&info.id));
                 applied.report(node, &done, "").await.map(drop)
@@ -91,7 +91,7 @@ impl SamlCommand {
 
 impl Step {
     async fn run(self, node: &RemoteNode, (method, suffix): (&str, &str), verb: &str) -> Result<(), Failure> {
-        let (app, Target { certificate, wait }) = (clients::id_of(node, &self.app).await?, self.target);
+        let (app, Target { certificate, wait }) = (clients::resolve_id(node, &self.app).await?, self.target);
         let path = format!("/api/admin/clients/{}/certificates/{}{suffix}", segment(&app), segment(&certificate));
         let (done, unchanged) =
             (format!("{verb} {certificate} for {app}"), format!("it is already {verb} for {app}"));
@@ -104,7 +104,7 @@ fn path_of(certificate: &str) -> String {
 }
 
 async fn certificates(node: &RemoteNode) -> Result<Vec<(SamlCertificateInfo, Value)>, Failure> {
-    let mut all = all_at::<SamlCertificateInfo>(node, PATH, "certificates").await?;
+    let mut all = fetch_all_at::<SamlCertificateInfo>(node, PATH, "certificates").await?;
     all.sort_by_key(|(info, _)| info.created);
     Ok(all)
 }
@@ -127,12 +127,12 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
 /// With `--json` the list goes to standard error, so that the output that scripts parse keeps its form.
 pub(super) async fn report_compromise(node: &RemoteNode) -> Result<(), Failure> {
     // A node of an older release has no such route.
-    if node.answer(("GET", PATH), None).await?.status == 404 {
+    if node.response(("GET", PATH), None).await?.status == 404 {
         return Ok(());
     }
     let mut apps = BTreeSet::new();
     for (info, _) in certificates(node).await? {
-        made(node, ("PUT", &format!("{}/compromised", path_of(&info.id))), None, &WaitArgs::default()).await?;
+        submit(node, ("PUT", &format!("{}/compromised", path_of(&info.id))), None, &WaitArgs::default()).await?;
         apps.extend(info.signs_for.iter().chain(&info.published_for).map(|app| show::printable(app)));
     }
     if apps.is_empty() {

@@ -1,32 +1,32 @@
-//! The settings of apps, filled in and printed: for people with comments that say where they belong, for programs as JSON.
+//! Prints an app's rendered settings, as text with comments that show where each belongs, or as JSON.
 
 use serde_json::{Map, Value, json};
 use symbolon_api::users::UserResponse;
 
-use super::reach::{Reach, RemoteNode};
-use super::recipes::{authority, place};
-use super::{all, show};
+use super::connection::{GlobalArgs, RemoteNode};
+use super::recipes::{private_ca, site_name};
+use super::{fetch_all, show};
 use crate::cli::Failure;
-use symbolon_server::recipes::{EMAIL_VERIFIED, FilledSetting, Filling, Recipe, Values, lacks_claim, values};
+use symbolon_server::recipes::{EMAIL_VERIFIED, FilledSetting, Recipe, RenderContext, Values, lacks_claim, values};
 
 /// The maximum number of users listed in the warning that an app would refuse them.
-const NAMED: usize = 5;
+const MAX_LISTED_USERS: usize = 5;
 
 /// Prints the settings of an app, in the form that was chosen.
 pub(super) async fn print_settings(
     node: &RemoteNode,
-    reach: &Reach,
+    globals: &GlobalArgs,
     recipe: &Recipe,
-    mut filling: Filling,
+    mut context: RenderContext,
 ) -> Result<(), Failure> {
-    if let Some((_, ca)) = authority(reach) {
-        filling.has_private_ca = true;
-        filling.values.insert("ca".to_owned(), ca);
+    if let Some((_, ca)) = private_ca(globals) {
+        context.has_private_ca = true;
+        context.values.insert("ca".to_owned(), ca);
     }
-    let filled = recipe.settings(&filling).map_err(Failure::Usage)?;
-    let address = filling.values.get("address").map_or("", String::as_str);
-    let start = recipe.start_at(address, &filling.values);
-    print_filled(node, &filling.values, start.as_deref(), &filled)
+    let filled = recipe.settings(&context).map_err(Failure::Usage)?;
+    let address = context.values.get("address").map_or("", String::as_str);
+    let start = recipe.start_at(address, &context.values);
+    print_filled(node, &context.values, start.as_deref(), &filled)
 }
 
 /// Prints settings, with comments for where they belong: so they can be copied, or written into a file, as a whole.
@@ -39,12 +39,12 @@ pub(super) fn print_filled(
     if node.json {
         return show::json(&as_json(values, start, all));
     }
-    for (name, secret) in values::left_out(values, all) {
+    for (name, secret) in values::omitted_secrets(values, all) {
         show::line(&format!("{name}  {secret}"))?;
     }
     for filled in all {
-        let (before, behind) = filled.syntax.comment();
-        show::line(&format!("\n{before}{}:{behind}", filled.place))?;
+        let (before, after) = filled.syntax.comment();
+        show::line(&format!("\n{before}{}:{after}", filled.place))?;
         let width = filled.fields.iter().map(|(label, _)| label.chars().count()).max().unwrap_or_default();
         for (label, value) in &filled.fields {
             // The further lines of a value are aligned with its first.
@@ -82,10 +82,10 @@ pub(super) fn as_json(values: &Values, start: Option<&str>, all: &[FilledSetting
     })
 }
 
-/// Prints what else people have to know to connect the app.
-pub(super) async fn notes(
+/// Prints the remaining steps and caveats for connecting the app.
+pub(super) async fn print_notes(
     node: &RemoteNode,
-    reach: &Reach,
+    globals: &GlobalArgs,
     recipe: &Recipe,
     id: &str,
     chosen: &Values,
@@ -98,12 +98,12 @@ pub(super) async fn notes(
             role.about
         ));
     }
-    if let Some((path, _)) = authority(reach) {
+    if let Some((path, _)) = private_ca(globals) {
         let path = path.display();
         notes.push(format!("The app must trust this server's CA certificate: {path}"));
     }
     if !recipe.needs.is_empty() || recipe.ignores_unverified_email {
-        notes.extend(claim_warnings(recipe, &all::<UserResponse>(node, "users").await?));
+        notes.extend(claim_warnings(recipe, &fetch_all::<UserResponse>(node, "users").await?));
     }
     notes.push(format!("To show these settings again: symbolon app settings {id}"));
     let notes = notes.iter().map(|note| format!("* {note}"));
@@ -120,8 +120,8 @@ fn claim_warnings(recipe: &Recipe, users: &[(UserResponse, Value)]) -> Vec<Strin
         let without = users.iter().filter(|(_, profile)| applies(profile) && lacks_claim(profile, claim));
         let without: Vec<&str> = without.map(|(user, _)| user.username.as_str()).collect();
         let first = without.first()?;
-        let more = if without.len() > NAMED { " and others" } else { "" };
-        let names = without[..without.len().min(NAMED)].join(", ");
+        let more = if without.len() > MAX_LISTED_USERS { " and others" } else { "" };
+        let names = without[..without.len().min(MAX_LISTED_USERS)].join(", ");
         let (problem, value) = match (claim, is_required) {
             (EMAIL_VERIFIED, true) => ("rejects users whose email address is not verified".to_owned(), "true"),
             (EMAIL_VERIFIED, false) => ("ignores the unverified email addresses of these users".to_owned(), "true"),
@@ -136,9 +136,13 @@ fn claim_warnings(recipe: &Recipe, users: &[(UserResponse, Value)]) -> Vec<Strin
 }
 
 /// Values that every recipe has: the addresses of the app and of this server.
-pub(super) async fn common_values(node: &RemoteNode, reach: &Reach, addresses: &[String]) -> Result<Values, Failure> {
+pub(super) async fn common_values(
+    node: &RemoteNode,
+    globals: &GlobalArgs,
+    addresses: &[String],
+) -> Result<Values, Failure> {
     let metadata = node.ask(("GET", "/.well-known/openid-configuration"), None).await?;
-    let name = match place(reach) {
+    let name = match site_name(globals) {
         Some(name) => Some(name),
         None => cluster_site_name(node).await,
     };
@@ -148,7 +152,7 @@ pub(super) async fn common_values(node: &RemoteNode, reach: &Reach, addresses: &
 /// Replaces the cluster's URLs by those of the app's Keycloak realm, if the cluster serves one for it.
 pub(super) async fn use_realm_urls(node: &RemoteNode, client: &Value, values: &mut Values) -> Result<(), Failure> {
     let Some(realm) = client["keycloak_realm"].as_str() else { return Ok(()) };
-    let metadata = node.answer(("GET", &format!("/realms/{realm}/.well-known/openid-configuration")), None).await?;
+    let metadata = node.response(("GET", &format!("/realms/{realm}/.well-known/openid-configuration")), None).await?;
     if metadata.status == 200 {
         values.extend(values::common(&metadata.body, values.get("place").cloned(), &[]));
     }

@@ -1,4 +1,4 @@
-//! What commands print: tables and fields for people, JSON for programs.
+//! Formats command output as tables, field lists or JSON.
 
 use clap::builder::styling::Style;
 use serde_json::Value;
@@ -31,14 +31,14 @@ pub(super) fn json(value: &Value) -> Result<(), Failure> {
     line(&serde_json::to_string_pretty(value).unwrap_or_default())
 }
 
-/// Formats a JSON value as short text for people.
-pub(super) fn words(value: &Value) -> String {
+/// Formats a JSON value as short, human-readable text.
+pub(super) fn cell_text(value: &Value) -> String {
     match value {
         Value::Null => "-".into(),
         Value::Bool(true) => "yes".into(),
         Value::Bool(false) => "no".into(),
         Value::String(text) => printable(text),
-        Value::Array(items) => items.iter().map(words).collect::<Vec<_>>().join(", "),
+        Value::Array(items) => items.iter().map(cell_text).collect::<Vec<_>>().join(", "),
         other => other.to_string(),
     }
 }
@@ -60,7 +60,7 @@ pub(super) fn styled_table(
     style: impl Fn(usize, &str) -> Style,
 ) -> Result<(), Failure> {
     let mut cells = vec![columns.iter().map(|column| column.heading.to_uppercase()).collect::<Vec<_>>()];
-    cells.extend(rows.iter().map(|row| columns.iter().map(|column| words(&row[column.field])).collect()));
+    cells.extend(rows.iter().map(|row| columns.iter().map(|column| cell_text(&row[column.field])).collect()));
     let widths: Vec<usize> = (0..columns.len())
         .map(|at| cells.iter().map(|row| row[at].chars().count()).max().unwrap_or_default())
         .collect();
@@ -83,6 +83,6 @@ pub(super) fn styled_table(
 pub(super) fn fields(value: &Value) -> Result<(), Failure> {
     let Value::Object(fields) = value else { return json(value) };
     let width = fields.keys().map(String::len).max().unwrap_or_default();
-    let text: String = fields.iter().map(|(name, value)| format!("{name:<width$}  {}\n", words(value))).collect();
+    let text: String = fields.iter().map(|(name, value)| format!("{name:<width$}  {}\n", cell_text(value))).collect();
     print(&text)
 }

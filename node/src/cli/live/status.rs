@@ -14,15 +14,15 @@ use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_api::statistics::Statistics;
 use symbolon_api::status::ClusterStatus;
 
+use super::connection::{GlobalArgs, RemoteNode};
 use super::issuer_warning::{self, IssuerWarning};
-use super::reach::{Reach, RemoteNode};
 use super::show::{self, column, field};
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, variable};
 use symbolon_server::net::client::{Client, Trust};
 
-/// Between two looks.
-const PAUSE: Duration = Duration::from_secs(2);
+/// The refresh interval of `--watch`, and the timeout for requests to other nodes.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// What precedes the reasons and the alarms in a node's state.
 const NOT_READY: &str = "not ready: ";
 const ALARM: &str = ", ALARM: ";
@@ -44,12 +44,12 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl StatusArgs {
     /// Asks the node whether it is ready.
-    pub(super) async fn check(&self, reach: &Reach) -> Result<(), Failure> {
-        let (origin, client) = reach.watched()?;
+    pub(super) async fn check(&self, globals: &GlobalArgs) -> Result<(), Failure> {
+        let (origin, client) = globals.health_target()?;
         let look = tokio::time::timeout(TIMEOUT, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
         let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no response within {TIMEOUT:?}")));
         let body = answer.map_err(Failure::Failed)?.body;
-        if reach.json {
+        if globals.json {
             show::json(&body)?;
         }
         let readiness: Readiness = Reply::new(&origin, ("GET", "/readyz"), body).decode().map_err(|error| {
@@ -57,7 +57,7 @@ impl StatusArgs {
             Failure::Failed(format!("{origin}: the server at this address is not a Symbolon node ({error})"))
         })?;
         if readiness.ready {
-            return if reach.json { Ok(()) } else { show::line("ready") };
+            return if globals.json { Ok(()) } else { show::line("ready") };
         }
         let reasons: Vec<String> =
             readiness.reasons.iter().map(|one| format!("{} ({})", one.name, one.detail)).collect();
@@ -67,7 +67,7 @@ impl StatusArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         let (mut has_warned, mut reported) = (false, Vec::new());
         loop {
-            let (rows, warning, of_settings, conflicts) = look(node).await?;
+            let (rows, warning, settings_warnings, conflicts) = fetch_status(node).await?;
             if self.watch && !node.json {
                 crate::cli::print("\x1b[2J\x1b[H")?;
             }
@@ -87,15 +87,15 @@ impl StatusArgs {
                 warning.print();
                 has_warned = true;
             }
-            if !node.json || of_settings != reported {
-                of_settings.iter().for_each(|detail| eprintln!("symbolon: warning: {detail}"));
-                reported = of_settings;
+            if !node.json || settings_warnings != reported {
+                settings_warnings.iter().for_each(|detail| eprintln!("symbolon: warning: {detail}"));
+                reported = settings_warnings;
             }
             super::names::warn_of_conflicts(&conflicts);
             if !self.watch {
                 return Ok(());
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(REFRESH_INTERVAL).await;
         }
     }
 }
@@ -192,7 +192,7 @@ fn status_text(report: &Report) -> String {
 }
 
 /// The rows, the warning about the issuer URL, and the warnings about the cluster-wide settings.
-async fn look(
+async fn fetch_status(
     node: &RemoteNode,
 ) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec<String>, Vec<NameConflict>), Failure> {
     let status: ClusterStatus = node.get("/api/admin/status").await?;
@@ -201,7 +201,7 @@ async fn look(
     for one in status.nodes {
         let peer = one.peer.as_ref();
         let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
-        if lag.is_some_and(|lag| lag > 0) && holds_the_same(node, &one.address).await {
+        if lag.is_some_and(|lag| lag > 0) && has_same_digest(node, &one.address).await {
             lag = Some(0); // The peer has caught up since its last message.
         }
         let is_behind = lag.is_some_and(|lag| lag > 0);
@@ -211,11 +211,11 @@ async fn look(
             _ => None,
         };
         let report = match (&one.ready, former) {
-            (Some(ready), Some(former)) => Report { health: former.health, ..said(ready, false) },
-            (Some(ready), None) => said(ready, is_behind),
+            (Some(ready), Some(former)) => Report { health: former.health, ..summarize(ready, false) },
+            (Some(ready), None) => summarize(ready, is_behind),
             // A former member is not asked, since another node may have its address by now.
             (None, Some(former)) => former,
-            (None, None) => ask_itself(&one.address, is_behind).await,
+            (None, None) => fetch_report(&one.address, is_behind).await,
         };
         let age_s = peer.and_then(|peer| peer.last_exchange).map(|at| (status.now - at).max(0.0));
         let owns_issuer = warning.is_some() && one.owns_issuer == Some(true);
@@ -239,10 +239,10 @@ async fn look(
 }
 
 /// Whether another node reports the same state digest as the queried node.
-async fn holds_the_same(node: &RemoteNode, address: &str) -> bool {
+async fn has_same_digest(node: &RemoteNode, address: &str) -> bool {
     let path = "/api/gossip/stats";
     let Ok(client) = Client::trusting(Trust::Anybody, None) else { return false };
-    let theirs = tokio::time::timeout(PAUSE, client.send(address, ("GET", path), &[], None)).await;
+    let theirs = tokio::time::timeout(REFRESH_INTERVAL, client.send(address, ("GET", path), &[], None)).await;
     let ours = node.ask(("GET", path), None).await;
     let (Ok(Ok(theirs)), Ok(ours)) = (theirs, ours) else { return false };
     let digest = |reply: Reply| reply.decode_or_warn().map(|statistics: Statistics| statistics.digest);
@@ -251,20 +251,20 @@ async fn holds_the_same(node: &RemoteNode, address: &str) -> bool {
 }
 
 /// Fetches the status that another node reports about itself, if it answers.
-async fn ask_itself(address: &str, is_behind: bool) -> Report {
+async fn fetch_report(address: &str, is_behind: bool) -> Report {
     // The state is public, and the request contains no secret, so any certificate will do.
-    let silent = || Report::of_state("no answer", Health::Unreachable);
-    let Ok(client) = Client::trusting(Trust::Anybody, None) else { return silent() };
+    let no_response = || Report::of_state("no answer", Health::Unreachable);
+    let Ok(client) = Client::trusting(Trust::Anybody, None) else { return no_response() };
     let look = client.send(address, ("GET", "/readyz"), &[], None);
-    match tokio::time::timeout(PAUSE, look).await {
+    match tokio::time::timeout(REFRESH_INTERVAL, look).await {
         Ok(Ok(answer)) => match Reply::new(address, ("GET", "/readyz"), answer.body).decode_or_warn() {
-            Some(ready) => said(&ready, is_behind),
+            Some(ready) => summarize(&ready, is_behind),
             None => Report {
                 problems: "invalid response".into(),
                 ..Report::of_state(&format!("{NOT_READY}invalid response"), Health::NotReady)
             },
         },
-        Ok(Err(_)) | Err(_) => silent(),
+        Ok(Err(_)) | Err(_) => no_response(),
     }
 }
 
@@ -288,7 +288,7 @@ const EXPLAINED: &[&str] = &[
 ];
 
 /// Summarizes a node's readiness response.
-fn said(ready: &Readiness, is_behind: bool) -> Report {
+fn summarize(ready: &Readiness, is_behind: bool) -> Report {
     let names = |list: &[Condition]| list.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
     let mut state = if ready.ready { "ready".into() } else { format!("{NOT_READY}{}", names(&ready.reasons)) };
     if !ready.alarms.is_empty() {
@@ -331,7 +331,7 @@ mod tests {
             let [reasons, alarms] =
                 [reasons, alarms].map(|names| names.split_whitespace().map(condition).collect::<Vec<_>>());
             let readiness = Readiness { ready: reasons.is_empty(), reasons, alarms, version: "1".into() };
-            let report = said(&readiness, is_behind);
+            let report = summarize(&readiness, is_behind);
             assert_eq!(report.details.len(), usize::from(table.contains("clock_behind")));
             assert_eq!(status_text(&report), table);
             assert_eq!(json!(report), json!({ "state": state, "health": health, "version": "1", "store": null }));

@@ -4,18 +4,20 @@ use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use symbolon_api::sessions::{AuthorizedApp, BrowserSession, SessionList};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
-use symbolon_core::state::name::{form, new_login_name};
+use symbolon_core::state::name::{new_login_name, normalize_name};
 use symbolon_core::state::{Profile, schema_of};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
 use super::app_passwords::AppPasswordCommand;
 use super::bulk::{BulkCommand, UserListArgs};
-use super::edit::Reads;
+use super::connection::{RemoteNode, segment};
+use super::edit::ReadMode;
 use super::fields::Fields;
-use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, all, change, change_or, fields, holders, made, names, one, query_string};
+use super::{
+    WaitArgs, change, change_or, fetch_all, fields, names, query_string, replication_note, show_one, submit,
+};
 use crate::cli::{Failure, ask_new_password, hash};
 
 #[derive(Subcommand)]
@@ -213,7 +215,7 @@ async fn read_changes(
     typed: &[String],
 ) -> Result<(Map<String, Value>, Option<Vec<String>>), Failure> {
     let fields = known_fields().read(typed)?;
-    if fields.reads() == Reads::Nothing {
+    if fields.reads() == ReadMode::Nothing {
         return Ok((fields.applied_to(node, &Value::Null).await?, None));
     }
     let stored = node.ask(("GET", path), None).await?;
@@ -238,9 +240,9 @@ async fn set_groups(
     let old =
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
     let steps: Vec<_> = new.chain(old).collect();
-    for &(method, group, way) in &steps {
+    for &(method, group, action) in &steps {
         let endpoint = format!("{path}/groups/{}", segment(group));
-        change(node, (method, &endpoint), None, wait, &format!("{way} {group}")).await?;
+        change(node, (method, &endpoint), None, wait, &format!("{action} {group}")).await?;
     }
     Ok(!steps.is_empty())
 }
@@ -255,8 +257,8 @@ fn take_groups(fields: &mut Map<String, Value>) -> Result<Option<Vec<String>>, F
 
 /// The request body that creates a user, without a password.
 fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<UserBody, Failure> {
-    let mut profile = known_fields().new_one(fields)?;
-    let is_same = |other: &Value| other.as_str().is_some_and(|other| form(other) == form(name));
+    let mut profile = known_fields().parse_new(fields)?;
+    let is_same = |other: &Value| other.as_str().is_some_and(|other| normalize_name(other) == normalize_name(name));
     if profile.remove("username").is_some_and(|other| !is_same(&other)) {
         return Err(Failure::Usage(format!("username=… differs from the name {name}: omit the field")));
     }
@@ -288,14 +290,14 @@ async fn invite(
     no_mail: bool,
 ) -> Result<(), Failure> {
     if body.profile.contains_key("password") || body.profile.contains_key("password_hash") {
-        let right = "an invited user chooses their own password: omit the password, or use `symbolon user add`";
-        return Err(Failure::Usage(right.to_owned()));
+        let message = "an invited user chooses their own password: omit the password, or use `symbolon user add`";
+        return Err(Failure::Usage(message.to_owned()));
     }
     if known_fields().is_field(name) {
         return Err(Failure::Usage(format!("the username is missing: symbolon user invite NAME {name}")));
     }
     let path = format!("/api/admin/users/{}", segment(name));
-    let (endpoint, known) = (format!("{path}/invitation"), node.answer(("GET", &path), None).await?);
+    let (endpoint, known) = (format!("{path}/invitation"), node.response(("GET", &path), None).await?);
     if known.status != 404 {
         let known = known.success(&node.origin).map_err(Failure::Failed)?.body;
         if let Some(field) = first_difference(body, &known) {
@@ -306,9 +308,9 @@ async fn invite(
         }
         return print_link(node, &endpoint, "The user already exists and was not changed. ", no_mail).await;
     }
-    let applied = made(node, ("POST", "/api/admin/users"), Some(&json!(body)), wait).await?;
+    let applied = submit(node, ("POST", "/api/admin/users"), Some(&json!(body)), wait).await?;
     let CreatedUser { username, .. } = applied.reply.decode()?;
-    eprintln!("added user {username}{}", holders(node, &applied.receipt).await);
+    eprintln!("added user {username}{}", replication_note(node, &applied.receipt).await);
     print_link(node, &endpoint, "", no_mail).await?;
     applied.replicated
 }
@@ -365,12 +367,12 @@ async fn list(node: &RemoteNode, args: UserListArgs) -> Result<(), Failure> {
         return args.run(node).await;
     }
     let columns = [column("user", "username"), field("name"), field("email"), field("disabled"), field("groups")];
-    names::show_list(node, all::<UserResponse>(node, "users").await?, &columns)
+    names::show_list(node, fetch_all::<UserResponse>(node, "users").await?, &columns)
 }
 
 impl UserCommand {
     /// Runs the command if it needs no node; otherwise returns `None`.
-    pub(in crate::cli) fn alone(&self) -> Option<Result<(), Failure>> {
+    pub(in crate::cli) fn run_offline(&self) -> Option<Result<(), Failure>> {
         matches!(self, UserCommand::Hash).then(hash)
     }
 
@@ -379,7 +381,7 @@ impl UserCommand {
         match self {
             UserCommand::List(args) => list(node, args).await,
             UserCommand::Bulk(command) => command.run(node).await,
-            UserCommand::Show { name } => one::<UserResponse>(node, &path(&name)).await,
+            UserCommand::Show { name } => show_one::<UserResponse>(node, &path(&name)).await,
             UserCommand::Add { name, fields, profile, group, no_password, wait } => {
                 let mut body = new_user(&name, &profile.merge(fields)?, group)?;
                 if !no_password && password_field(&body).is_none() {
@@ -482,7 +484,7 @@ impl SessionCommand {
                         list.sessions.len()
                     );
                 }
-                if node.json { show::json(&open.json) } else { show_open(&list) }
+                if node.json { show::json(&open.json) } else { print_sessions(&list) }
             }
             SessionCommand::End { id, app_of: None, wait } => {
                 let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", segment(&id)));
@@ -498,7 +500,7 @@ impl SessionCommand {
 }
 
 /// Prints the sessions of a user, and the apps that have access, a line each.
-fn show_open(open: &SessionList) -> Result<(), Failure> {
+fn print_sessions(open: &SessionList) -> Result<(), Failure> {
     let browser = |session: &BrowserSession| {
         let what = match (session.browser.as_deref(), session.system.as_deref()) {
             (Some(browser), Some(system)) => format!("{browser} on {system}"),

@@ -9,26 +9,26 @@ use std::io::{self, IsTerminal, Write, stdin};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use symbolon_core::replica::{Auditor, IdentityKeys};
+use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use zeroize::Zeroizing;
 
 use super::backup::{date, failed, input};
-use super::identity::opened;
-use super::{Failure, confirm, live, print, settings_of};
+use super::identity::parse_identity;
+use super::{Failure, confirm, live, parse_settings, print};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::runtime::ports::StoreError;
 use symbolon_server::storage::backup::{
-    ArchiveEntry, Backup, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, Seal, parts,
+    ArchiveEntry, Backup, BackupCipher, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, node_files,
 };
-use symbolon_server::storage::store::{self, Stopped};
+use symbolon_server::storage::store::{self, LockedDatabase};
 
 /// The suffix of a former file after a restored one took its place.
-const KEPT: &str = "before-restore";
+const REPLACED_SUFFIX: &str = "before-restore";
 /// The suffix of a restored file until it is moved to its final path.
-const NEXT: &str = "restored";
+const STAGED_SUFFIX: &str = "restored";
 /// Files that a node writes by itself. Those on the disk are newer than any backup, so they stay.
-const NEWER: [&str; 7] = [
+const PRESERVED_FILES: [&str; 7] = [
     IDENTITY,
     "identity.peers",
     "identity.cluster",
@@ -54,12 +54,13 @@ pub(super) struct RestoreArgs {
     force: bool,
 }
 
-pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Failure> {
     reach.require_local()?;
     let near = args.dir.as_deref().or(reach.config());
     let (backup, seal) = input::open(&args.file, args.key_file.as_deref(), near)?;
-    let plan = Plan::new(&place(args, reach, &backup.manifest), &backup, seal.as_ref())?;
-    let is_named = args.dir.is_some() || reach.place().is_ok_and(|known| trust::is_same_file(&known, &plan.place));
+    let plan = RestorePlan::new(&config_path(args, reach, &backup.manifest), &backup, seal.as_ref())?;
+    let is_named =
+        args.dir.is_some() || reach.config_path().is_ok_and(|known| trust::is_same_file(&known, &plan.config_path));
     trust::list_outside_paths(&plan, is_named || seal.is_some())?;
     let database = plan.settings.database();
     // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
@@ -69,26 +70,28 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
         }
         other => failed(other),
     };
-    super::place::check_free_for_restore(&plan.place, &plan.settings)?;
-    let held = if plan.settings.data_dir.is_dir() { Some(Stopped::take(&database).map_err(running)?) } else { None };
-    if !args.force && !plan.is_agreed(input::name(&args.file), &backup.manifest)? {
+    super::locate::check_free_for_restore(&plan.config_path, &plan.settings)?;
+    let lock =
+        if plan.settings.data_dir.is_dir() { Some(LockedDatabase::take(&database).map_err(running)?) } else { None };
+    if !args.force && !plan.confirm_replace(input::name(&args.file), &backup.manifest)? {
         return Err(Failure::Failed("canceled; nothing was changed".into()));
     }
-    if let Some(owner) = held.as_ref().and_then(Stopped::owner) {
+    if let Some(owner) = lock.as_ref().and_then(LockedDatabase::owner) {
         trust::check_owner(&database, owner, &backup.manifest)?;
     }
-    let mut staged = Staged::default();
+    let mut staged = StagedFiles::default();
     let peers = plan.stage(&backup, seal.as_ref(), &mut staged)?;
-    let stopped = held.map_or_else(|| Stopped::take(&database).map_err(running), Ok)?;
+    let stopped = lock.map_or_else(|| LockedDatabase::take(&database).map_err(running), Ok)?;
     // An existing peers file is kept, and records every expulsion that the node had received.
-    let verifies = stopped.mark_members(&next(&database), plan.settings.peers_file().exists()).map_err(failed)?;
-    let kept = plan.put_back(&stopped, &mut staged, &backup.manifest)?;
+    let verifies =
+        stopped.mark_members(&staged_path(&database), plan.settings.peers_file().exists()).map_err(failed)?;
+    let kept = plan.install(&stopped, &mut staged, &backup.manifest)?;
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
-    tell(&plan, &backup.manifest, &kept, &staged.strangers, has_peers, verifies)
+    print_summary(&plan, &backup.manifest, &kept, &staged.unknown_owners, has_peers, verifies)
 }
 
 /// The path of the configuration file after the restore.
-fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBuf {
+fn config_path(args: &RestoreArgs, reach: &live::GlobalArgs, manifest: &Manifest) -> PathBuf {
     let name = manifest.configuration.file_name().unwrap_or(CONFIGURATION.as_ref());
     match (&args.dir, reach.config()) {
         (Some(dir), _) => dir.join(name),
@@ -97,9 +100,9 @@ fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBu
     }
 }
 
-/// What goes where.
-struct Plan {
-    place: PathBuf,
+/// The files that a restore writes, and the existing files that they replace.
+struct RestorePlan {
+    config_path: PathBuf,
     settings: Settings,
     keys: IdentityKeys,
     /// The files to restore, each with its entry in the archive.
@@ -110,52 +113,59 @@ struct Plan {
     is_new: bool,
 }
 
-impl Plan {
-    fn new(place: &Path, backup: &Backup, seal: Option<&Seal>) -> Result<Plan, Failure> {
+impl RestorePlan {
+    fn new(place: &Path, backup: &Backup, seal: Option<&BackupCipher>) -> Result<RestorePlan, Failure> {
         let member = |name: &str| backup.bytes(name, seal).map_err(failed);
-        let is_whole = backup.members.iter().any(|member| member.name == IDENTITY);
+        let has_identity = backup.members.iter().any(|member| member.name == IDENTITY);
         // Decrypting the first file reveals whether the passphrase is right.
         let identity = member(IDENTITY)?;
         let text = match (config::text(place), member(CONFIGURATION)?) {
             // A backup without the identity can only be restored to the node that made it, with that node's existing
             // configuration.
-            (Ok(text), _) if !is_whole => text,
+            (Ok(text), _) if !has_identity => text,
             (_, Some(bytes)) => {
-                String::from_utf8_lossy(&symbolon_server::crypto::secret_text::meant(&bytes)).into_owned()
+                String::from_utf8_lossy(&symbolon_server::crypto::secret_text::normalize(&bytes)).into_owned()
             }
-            (Err(_), None) => return Err(directory_first(&place.display().to_string())),
+            (Err(_), None) => return Err(missing_identity_error(&place.display().to_string())),
             (Ok(text), None) => text,
         };
-        let settings = settings_of(place, &text)?;
-        match is_whole {
+        let settings = parse_settings(place, &text)?;
+        match has_identity {
             true => trust::check_existing_identity(place, &backup.manifest)?,
             false => trust::check_identity_location(place, &settings)?,
         }
-        let there = fs::read(&settings.identity_file).ok().map(Zeroizing::new);
-        let is_new = there.is_none();
-        let bytes =
-            there.or(identity).ok_or_else(|| directory_first(&settings.identity_file.display().to_string()))?;
-        let keys = opened(&bytes, &settings)?;
+        let existing = fs::read(&settings.identity_file).ok().map(Zeroizing::new);
+        let is_new = existing.is_none();
+        let bytes = existing
+            .or(identity)
+            .ok_or_else(|| missing_identity_error(&settings.identity_file.display().to_string()))?;
+        let keys = parse_identity(&bytes, &settings)?;
         let Manifest { node, name, .. } = &backup.manifest;
         trust::check_owner(parent(place), keys.node(), &backup.manifest)?;
-        if !backup.is_by(&keys.gossip_key(), &crypto::production()) {
+        if !backup.is_signed_by(&keys.gossip_key(), &crypto::production()) {
             let problem = format!(
                 "the backup does not have a valid signature from node {name} ({node}), so it was \
                  modified: use another backup"
             );
             return Err(Failure::Failed(problem));
         }
-        let mut plan =
-            Plan { place: place.to_owned(), settings, keys, parts: Vec::new(), replaced: Vec::new(), is_new };
-        for part in parts(place, &plan.settings) {
+        let mut plan = RestorePlan {
+            config_path: place.to_owned(),
+            settings,
+            keys,
+            parts: Vec::new(),
+            replaced: Vec::new(),
+            is_new,
+        };
+        for part in node_files(place, &plan.settings) {
             let Some(member) = backup.members.iter().find(|member| member.name == part.name) else { continue };
-            let there = fs::read(&part.path).ok().map(Zeroizing::new);
-            let stays = !is_whole || NEWER.contains(&&*part.name);
-            let is_same = |there: &Zeroizing<Vec<u8>>| {
-                backup.bytes(&part.name, seal).is_ok_and(|then| then.as_ref() == Some(there))
+            let existing = fs::read(&part.path).ok().map(Zeroizing::new);
+            let stays = !has_identity || PRESERVED_FILES.contains(&&*part.name);
+            let is_same = |existing: &Zeroizing<Vec<u8>>| {
+                backup.bytes(&part.name, seal).is_ok_and(|archived| archived.as_ref() == Some(existing))
             };
-            match &there {
-                Some(there) if stays || is_same(there) => continue,
+            match &existing {
+                Some(existing) if stays || is_same(existing) => continue,
                 Some(_) => plan.replaced.push(part.path.clone()),
                 None => {}
             }
@@ -168,7 +178,7 @@ impl Plan {
     }
 
     /// Whether the operator agrees to replace existing files, if there are any.
-    fn is_agreed(&self, file: &Path, manifest: &Manifest) -> Result<bool, Failure> {
+    fn confirm_replace(&self, file: &Path, manifest: &Manifest) -> Result<bool, Failure> {
         if self.replaced.is_empty() {
             return Ok(true);
         }
@@ -184,7 +194,12 @@ impl Plan {
     }
 
     /// Writes each file beside its final path, and validates the database. Returns the number of peers in the database.
-    fn stage(&self, backup: &Backup, seal: Option<&Seal>, staged: &mut Staged) -> Result<usize, Failure> {
+    fn stage(
+        &self,
+        backup: &Backup,
+        seal: Option<&BackupCipher>,
+        staged: &mut StagedFiles,
+    ) -> Result<usize, Failure> {
         for (part, member) in &self.parts {
             staged.write(&part.path, member, |out| backup.extract(&member.name, seal, out).map_err(failed))?;
         }
@@ -194,45 +209,52 @@ impl Plan {
         // The copy in the backup belongs to the user who made the backup, such as root.
         let member = ArchiveEntry { owner: self.owner(backup), ..member.clone() };
         staged.write(&path, &member, |out| backup.extract(DATABASE, seal, out).map_err(failed))?;
-        store::check(&next(&path), &Auditor::new(crypto::production(), self.keys.clone())).map_err(failed)
+        store::check(&staged_path(&path), &StoreVerifier::new(crypto::production(), self.keys.clone()))
+            .map_err(failed)
     }
 
     /// The owner of the node: the user to whom its identity belongs.
     fn owner(&self, backup: &Backup) -> FileOwner {
-        let there = fs::metadata(&self.settings.identity_file).ok().map(|metadata| FileOwner::of(&metadata));
-        let then = || backup.members.iter().find(|member| member.name == IDENTITY).map(|member| member.owner.clone());
-        there.or_else(then).unwrap_or_default()
+        let existing = fs::metadata(&self.settings.identity_file).ok().map(|metadata| FileOwner::of(&metadata));
+        let archived =
+            || backup.members.iter().find(|member| member.name == IDENTITY).map(|member| member.owner.clone());
+        existing.or_else(archived).unwrap_or_default()
     }
 
     /// Moves all files to their final paths. The configuration comes last, so that no node starts half restored.
     /// Returns the new names of the former files.
-    fn put_back(&self, stopped: &Stopped, staged: &mut Staged, manifest: &Manifest) -> Result<Vec<PathBuf>, Failure> {
+    fn install(
+        &self,
+        stopped: &LockedDatabase,
+        staged: &mut StagedFiles,
+        manifest: &Manifest,
+    ) -> Result<Vec<PathBuf>, Failure> {
         let mut kept = Vec::new();
         let (last, first): (Vec<_>, Vec<_>) = self.parts.iter().partition(|(part, _)| part.name == CONFIGURATION);
         let mut place = |part: &NodeFile| -> io::Result<()> {
             if part.path.exists() {
-                kept.push(store::keep(&part.path, KEPT)?);
+                kept.push(store::link_with_suffix(&part.path, REPLACED_SUFFIX)?);
             }
-            fs::rename(next(&part.path), &part.path)?;
+            fs::rename(staged_path(&part.path), &part.path)?;
             File::open(parent(&part.path))?.sync_all()
         };
-        let told = |part: &NodeFile, problem| {
+        let to_failure = |part: &NodeFile, problem| {
             Failure::Failed(format!("{}: {problem}: run the restore again", part.path.display()))
         };
         for (part, _) in first {
-            place(part).map_err(|problem| told(part, problem))?;
+            place(part).map_err(|problem| to_failure(part, problem))?;
         }
-        let database = stopped.put_back(&next(&self.settings.database()), manifest.made()).map_err(failed)?;
+        let database = stopped.restore(&staged_path(&self.settings.database()), manifest.made()).map_err(failed)?;
         for (part, _) in last {
-            place(part).map_err(|problem| told(part, problem))?;
+            place(part).map_err(|problem| to_failure(part, problem))?;
         }
         kept.extend(database);
-        staged.give(&self.settings.database().with_extension("lock"));
+        staged.set_owner(&self.settings.database().with_extension("lock"));
         Ok(kept)
     }
 }
 
-fn directory_first(missing: &str) -> Failure {
+fn missing_identity_error(missing: &str) -> Failure {
     Failure::Failed(format!(
         "{missing} does not exist, and this backup does not include the identity: first recover the \
          node's directory or restore a backup that includes the identity, then restore this one"
@@ -241,49 +263,50 @@ fn directory_first(missing: &str) -> Failure {
 
 /// Restored files that are not at their final paths yet. Those that are left at the end are removed.
 #[derive(Default)]
-struct Staged {
+struct StagedFiles {
     files: Vec<PathBuf>,
-    /// Whose the files are.
+    /// The owner of the most recently staged file.
     owner: FileOwner,
     /// File owners from the backup who have no account on this machine.
-    strangers: BTreeSet<String>,
+    unknown_owners: BTreeSet<String>,
 }
 
-impl Staged {
+impl StagedFiles {
     fn write(
         &mut self,
         path: &Path,
         member: &ArchiveEntry,
         content: impl FnOnce(&mut dyn Write) -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
-        let next = next(path);
-        let told = |problem: io::Error| Failure::Failed(format!("{}: {problem}", next.display()));
+        let next = staged_path(path);
+        let to_failure = |problem: io::Error| Failure::Failed(format!("{}: {problem}", next.display()));
         let above = parent(path).ancestors().take_while(|dir| !dir.as_os_str().is_empty() && !dir.exists());
         let missing: Vec<PathBuf> = above.map(Path::to_owned).collect();
-        fs::create_dir_all(parent(path)).map_err(told)?;
+        fs::create_dir_all(parent(path)).map_err(to_failure)?;
         match fs::remove_file(&next) {
-            Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(told(problem)),
+            Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(to_failure(problem)),
             _ => self.files.push(next.clone()),
         }
-        let mut file = OpenOptions::new().create_new(true).write(true).mode(member.mode).open(&next).map_err(told)?;
+        let mut file =
+            OpenOptions::new().create_new(true).write(true).mode(member.mode).open(&next).map_err(to_failure)?;
         content(&mut file)?;
-        file.sync_all().map_err(told)?;
+        file.sync_all().map_err(to_failure)?;
         self.owner = member.owner.clone();
         for path in missing.iter().chain([&next]) {
-            self.give(path);
+            self.set_owner(path);
         }
         Ok(())
     }
 
     /// Gives a file the same owner as the last staged file.
-    fn give(&mut self, path: &Path) {
-        if !self.owner.give(path).unwrap_or_default() {
-            self.strangers.insert(self.owner.user.clone());
+    fn set_owner(&mut self, path: &Path) {
+        if !self.owner.apply_to(path).unwrap_or_default() {
+            self.unknown_owners.insert(self.owner.user.clone());
         }
     }
 }
 
-impl Drop for Staged {
+impl Drop for StagedFiles {
     fn drop(&mut self) {
         for file in &self.files {
             fs::remove_file(file).unwrap_or_default();
@@ -292,10 +315,10 @@ impl Drop for Staged {
 }
 
 /// The temporary name of a restored file before it is moved to its final path.
-fn next(path: &Path) -> PathBuf {
+fn staged_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");
-    name.push(NEXT);
+    name.push(STAGED_SUFFIX);
     name.into()
 }
 
@@ -303,21 +326,21 @@ fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn tell(
-    plan: &Plan,
+fn print_summary(
+    plan: &RestorePlan,
     manifest: &Manifest,
     kept: &[PathBuf],
-    strangers: &BTreeSet<String>,
+    unknown_owners: &BTreeSet<String>,
     has_peers: bool,
     verifies_members: bool,
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;
-    let (made, place) = (date(manifest.made()), plan.place.display());
+    let (made, place) = (date(manifest.made()), plan.config_path.display());
     let mut text = format!("Restored node {name} ({node}) as of {made}. Its configuration is {place}.\n");
     for path in kept {
         text += &format!("Kept the previous file as {}\n", path.display());
     }
-    for user in strangers {
+    for user in unknown_owners {
         text += &format!(
             "The files belonged to user {user:?}, who does not exist on this host. Use chown to assign \
              them to the user that runs the node.\n"

@@ -7,8 +7,8 @@ use std::path::{Component, Path, PathBuf};
 use symbolon_core::crdt::NodeId;
 use zeroize::Zeroizing;
 
-use super::{Plan, directory_first, parent};
-use crate::cli::identity::opened;
+use super::{RestorePlan, missing_identity_error, parent};
+use crate::cli::identity::parse_identity;
 use crate::cli::{Failure, settings};
 use symbolon_server::config::Settings;
 use symbolon_server::storage::backup::Manifest;
@@ -19,7 +19,7 @@ pub(super) fn check_existing_identity(place: &Path, manifest: &Manifest) -> Resu
     let existing = || {
         let settings = settings(place).ok()?;
         let bytes = Zeroizing::new(fs::read(&settings.identity_file).ok()?);
-        opened(&bytes, &settings).ok()
+        parse_identity(&bytes, &settings).ok()
     };
     existing().map_or(Ok(()), |keys| check_owner(parent(place), keys.node(), manifest))
 }
@@ -29,7 +29,7 @@ pub(super) fn check_existing_identity(place: &Path, manifest: &Manifest) -> Resu
 pub(super) fn check_identity_location(place: &Path, settings: &Settings) -> Result<(), Failure> {
     match symbolon_server::config::text(place).is_ok() || is_inside(&settings.identity_file, parent(place)) {
         true => Ok(()),
-        false => Err(directory_first(&place.display().to_string())),
+        false => Err(missing_identity_error(&place.display().to_string())),
     }
 }
 
@@ -48,8 +48,8 @@ pub(super) fn check_owner(path: &Path, owner: NodeId, manifest: &Manifest) -> Re
 
 /// Prints the paths outside the node's directory that the restore will write. They are refused unless the directory
 /// `is_trusted`, which it is not if only an unsealed manifest names it.
-pub(super) fn list_outside_paths(plan: &Plan, is_trusted: bool) -> Result<(), Failure> {
-    let directory = parent(&plan.place);
+pub(super) fn list_outside_paths(plan: &RestorePlan, is_trusted: bool) -> Result<(), Failure> {
+    let directory = parent(&plan.config_path);
     let paths = plan.parts.iter().map(|(part, _)| part.path.clone()).chain([plan.settings.database()]);
     let outside = paths.filter(|path| !is_inside(path, directory));
     let list: String = outside.map(|path| format!("  {}\n", path.display().to_string().escape_debug())).collect();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use symbolon_server::config::Settings;
 use symbolon_server::crypto::secret_text::{self, SecretFileError};
 use symbolon_server::setup::first_start::link;
-use symbolon_server::storage::backup::parts;
+use symbolon_server::storage::backup::node_files;
 use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, OTHERS, Restriction, SHARED_WRITE, restrict};
 
 /// What follows a file's name in the names of its journals and copies, which are equally private.
@@ -43,7 +43,7 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
         home.join(link::FILE),
     ];
     let is_secret = |option: &str| SECRET_OPTIONS.iter().any(|end| option.ends_with(end));
-    let secrets = parts(config, settings).into_iter().filter(|part| is_secret(&part.name)).map(|part| part.path);
+    let secrets = node_files(config, settings).into_iter().filter(|part| is_secret(&part.name)).map(|part| part.path);
     let (own_secrets, other_secrets): (Vec<PathBuf>, Vec<PathBuf>) = secrets
         .chain(settings.identity_key_file.clone())
         .chain(settings.backup_key_file.clone())
@@ -82,7 +82,7 @@ fn apply(path: &Path, excess: u32) -> Option<u32> {
 /// Whether the node would refuse to read this secret because of its mode.
 fn would_be_refused(path: &Path) -> bool {
     // Reading a pipe would consume the secret.
-    path.is_file() && matches!(secret_text::saved(path, 0), Err(SecretFileError::Mode(_)))
+    path.is_file() && matches!(secret_text::read_raw(path, 0), Err(SecretFileError::Mode(_)))
 }
 
 /// The file, followed by its journals and copies. SQLite keeps them next to the target of a symbolic link.

@@ -11,23 +11,23 @@ use std::time::Duration;
 use tokio::signal::unix::Signal;
 
 use self::process::{Process, SetupEnd, Signals};
-use super::place::{self, ServeTarget};
+use super::locate::{self, ServeTarget};
 use super::{Failure, identity, init, variable};
 use symbolon_server::cluster::join;
 use symbolon_server::config::Settings;
 use symbolon_server::net::listeners::Listeners;
-use symbolon_server::net::server::DRAIN;
+use symbolon_server::net::server::DRAIN_TIMEOUT;
 use symbolon_server::runtime::handle::Handle;
 use symbolon_server::runtime::node::{Node, Reloader, cluster, knows_its_peers, production, users};
-use symbolon_server::runtime::systemd::Manager;
+use symbolon_server::runtime::systemd::ServiceManager;
 use symbolon_server::runtime::task;
 use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, PendingSetup};
 use symbolon_server::telemetry::LogLevel;
 
 /// The variable that holds an invitation.
-const INVITATION: &str = "SYMBOLON_JOIN";
+const JOIN_VARIABLE: &str = "SYMBOLON_JOIN";
 /// The variable that sets http.listen.
-const LISTEN: &str = "SYMBOLON_HTTP__LISTEN";
+const LISTEN_VARIABLE: &str = "SYMBOLON_HTTP__LISTEN";
 /// How often the certificate files are checked for changes.
 const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -58,25 +58,31 @@ pub(super) struct ServeArgs {
 }
 
 pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
-    let invitation = args.join.or_else(|| variable(INVITATION));
-    let (config, vacant) = match place::of_server(args.config, args.dir)? {
+    let invitation = args.join.or_else(|| variable(JOIN_VARIABLE));
+    let (config, setup) = match locate::serve_target(args.config, args.dir)? {
         ServeTarget::File(config) => (config, None),
-        ServeTarget::Home(dir) => (dir.join(CONFIG), pending_setup(&dir, args.listen)?),
+        ServeTarget::Directory(dir) => (dir.join(CONFIG), pending_setup(&dir, args.listen)?),
     };
-    let Some(vacant) = vacant else {
+    let Some(setup) = setup else {
         let settings = settings(&config)?;
         let process = Process::begin(&settings)?;
         file_modes::tighten(&config, &settings);
-        return process.serve(config, identity::unlocked(settings)?, None, args.accept_clock, invitation.as_deref());
+        return process.serve(
+            config,
+            identity::with_identity_key(settings)?,
+            None,
+            args.accept_clock,
+            invitation.as_deref(),
+        );
     };
-    let mut process = Process::begin(&vacant.settings)?;
-    file_modes::tighten(&config, &vacant.settings);
+    let mut process = Process::begin(&setup.settings)?;
+    file_modes::tighten(&config, &setup.settings);
     let created = match invitation.as_deref() {
         Some(invitation) if join::is_for_pods(invitation) => {
-            create_pod(&mut process, vacant, &config, args.listen, invitation)?
+            create_pod(&mut process, setup, &config, args.listen, invitation)?
         }
-        Some(invitation) => Some(prepare_to_join(&vacant, invitation).map(|()| NewNode::Invited)?),
-        None => match process.set_up(vacant, &config, None)? {
+        Some(invitation) => Some(prepare_to_join(&setup, invitation).map(|()| NewNode::Invited)?),
+        None => match process.set_up(setup, &config, None)? {
             Some(SetupEnd::Completed(listeners)) => Some(NewNode::SetUp(listeners)),
             Some(SetupEnd::MemberFound(_)) | None => None,
         },
@@ -86,7 +92,7 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
         Some(NewNode::Invited) => (None, invitation),
         None => return Ok(()),
     };
-    let settings = identity::unlocked(settings(&config)?)?;
+    let settings = identity::with_identity_key(settings(&config)?)?;
     process.serve(config, settings, listeners, args.accept_clock, invitation.as_deref())
 }
 
@@ -100,48 +106,49 @@ enum NewNode {
 
 /// The setup that this directory is waiting for; `None` if it contains a node.
 fn pending_setup(dir: &Path, listen: Option<SocketAddr>) -> Result<Option<PendingSetup>, Failure> {
-    Ok(match first_start::look_at(dir, environment(dir, listen)?).map_err(Failure::Usage)? {
+    Ok(match first_start::inspect_dir(dir, environment(dir, listen)?).map_err(Failure::Usage)? {
         NodeDirectory::Node => None,
-        NodeDirectory::Vacant(vacant) => Some(*vacant),
+        NodeDirectory::Vacant(setup) => Some(*setup),
     })
 }
 
 /// The settings of the node in this process. Only the environment of this process counts.
 fn settings(config: &Path) -> Result<Settings, Failure> {
-    super::settings_in(config, super::environment()?)
+    super::settings_with_env(config, super::environment()?)
 }
 
 /// The environment variables for a node in this directory. `listen` is added for a new node, unless a variable sets that address.
 fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, String)>, Failure> {
     let mut environment = super::environment()?;
     if let Some(listen) = listen.filter(|_| !dir.join(CONFIG).exists())
-        && environment.iter().all(|(name, _)| name != LISTEN)
+        && environment.iter().all(|(name, _)| name != LISTEN_VARIABLE)
     {
-        environment.push((LISTEN.to_owned(), listen.to_string()));
+        environment.push((LISTEN_VARIABLE.to_owned(), listen.to_string()));
     }
     Ok(environment)
 }
 
-/// Makes a node as `init --join` does.
-fn prepare_to_join(vacant: &PendingSetup, invitation: &str) -> Result<(), Failure> {
-    let unread = "--join: invalid invitation: run `symbolon node invite` on a member to create one";
-    let member = join::member(invitation).ok_or_else(|| Failure::Usage(unread.to_owned()))?;
-    let (cluster, issuer) = init::terms(&member).map_err(|problem| Failure::Failed(format!("--join: {problem}")))?;
-    vacant.join(&cluster, &issuer, invitation).map_err(Failure::Failed)
+/// Creates the files of a joining node, as `init --join` does.
+fn prepare_to_join(setup: &PendingSetup, invitation: &str) -> Result<(), Failure> {
+    let invalid = "--join: invalid invitation: run `symbolon node invite` on a member to create one";
+    let member = join::member(invitation).ok_or_else(|| Failure::Usage(invalid.to_owned()))?;
+    let (cluster, issuer) =
+        init::fetch_cluster_info(&member).map_err(|problem| Failure::Failed(format!("--join: {problem}")))?;
+    setup.join(&cluster, &issuer, invitation).map_err(Failure::Failed)
 }
 
 /// Creates the node of a pod with an empty volume; `None` if the process has to end. Until a member responds, the first
 /// pod serves the setup page, and all others wait.
 fn create_pod(
     process: &mut Process,
-    vacant: PendingSetup,
+    setup: PendingSetup,
     config: &Path,
     listen: Option<SocketAddr>,
     join_string: &str,
 ) -> Result<Option<NewNode>, Failure> {
     let service = pod::service(join_string)?;
-    let end = if !pod::is_first(&vacant.settings) {
-        process.wait(&vacant.settings, pod::wait_for_member(&service))?.map(SetupEnd::MemberFound)
+    let end = if !pod::is_first(&setup.settings) {
+        process.wait(&setup.settings, pod::wait_for_member(&service))?.map(SetupEnd::MemberFound)
     } else {
         match process.runtime.block_on(service.find_member(0)) {
             Ok(member) => Some(SetupEnd::MemberFound(member)),
@@ -150,7 +157,7 @@ fn create_pod(
                     problem,
                     "no member is reachable and this is the first pod, so it is waiting for setup"
                 );
-                process.set_up(vacant, config, Some(&service))?
+                process.set_up(setup, config, Some(&service))?
             }
         }
     };
@@ -161,8 +168,8 @@ fn create_pod(
     };
     tracing::info!(member = member.origin, "found an existing cluster; joining it");
     // A restore or the setup form may have created a node during the wait.
-    if let Some(vacant) = pending_setup(config.parent().unwrap_or(config), listen)? {
-        vacant.join(&member.cluster, &member.issuer, join_string).map_err(Failure::Failed)?;
+    if let Some(setup) = pending_setup(config.parent().unwrap_or(config), listen)? {
+        setup.join(&member.cluster, &member.issuer, join_string).map_err(Failure::Failed)?;
     }
     Ok(Some(NewNode::Invited))
 }
@@ -186,9 +193,9 @@ impl Process {
                 if self.wait(&settings, pod::join_cluster(&settings, &service))?.is_none() {
                     return Ok(());
                 }
-                join::forget_invitation(&settings).map_err(Failure::Failed)?;
+                join::remove_invitation(&settings).map_err(Failure::Failed)?;
             }
-            _ => self.runtime.block_on(enter(&settings, invitation)).map_err(Failure::Failed)?,
+            _ => self.runtime.block_on(join_if_invited(&settings, invitation)).map_err(Failure::Failed)?,
         }
         if !has_served && knows_its_peers(&settings) {
             // Joining may have added the cluster's ACME options to the file.
@@ -200,16 +207,18 @@ impl Process {
         let Process { runtime, log_level, manager, .. } = self;
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));
         let start = StartOptions { accept_clock, is_invited_late, listeners };
-        let source = Source { config, log_level, manager };
+        let source = ConfigSource { config, log_level, manager };
         runtime.block_on(serve(source, settings, start, signals)).map_err(|e| Failure::Failed(e.to_string()))
     }
 }
 
-/// Joins before the first start, if somebody invited this node: with the invitation given to the command, or else with
-/// the one that `init` saved. A node that was made to join never begins a cluster of its own.
-async fn enter(settings: &Settings, given: Option<&str>) -> Result<(), String> {
-    let kept = if given.is_some() { None } else { join::kept_invitation(settings)? };
-    let Some(invitation) = given.or(kept.as_deref().map(String::as_str)) else { return check_belongs(settings) };
+/// Joins the cluster before the first start, using the invitation passed to the command or else the one that `init`
+/// saved. A node that was created to join never starts a cluster of its own.
+async fn join_if_invited(settings: &Settings, given: Option<&str>) -> Result<(), String> {
+    let kept = if given.is_some() { None } else { join::stored_invitation(settings)? };
+    let Some(invitation) = given.or(kept.as_deref().map(String::as_str)) else {
+        return require_cluster_or_users(settings);
+    };
     match join::join(settings, invitation).await {
         Ok(()) => tracing::info!("joined the cluster"),
         // The node joined long ago and has lost its database, and its service unit still names the invitation.
@@ -230,12 +239,12 @@ async fn enter(settings: &Settings, given: Option<&str>) -> Result<(), String> {
             ));
         }
     }
-    join::forget_invitation(settings)
+    join::remove_invitation(settings)
 }
 
 /// Refuses a node that was made to join and has lost its invitation, for example when its files were moved: `init`
 /// gives every other node a cluster key or users.
-fn check_belongs(settings: &Settings) -> Result<(), String> {
+fn require_cluster_or_users(settings: &Settings) -> Result<(), String> {
     let knows_cluster = settings.peers_file().exists() || !matches!(cluster(settings), Ok(None));
     if knows_cluster || !users(settings).is_ok_and(|users| users.is_empty()) {
         return Ok(());
@@ -250,7 +259,7 @@ fn check_belongs(settings: &Settings) -> Result<(), String> {
 
 /// Warns that an invitation came too late if the node already forms its own cluster. Such a node looks like a member of
 /// the inviting cluster, but is not one.
-fn tell_of_late_invitation(node: &Node, settings: &Settings) {
+fn warn_of_late_invitation(node: &Node, settings: &Settings) {
     let view = node.handle.view();
     if view.pinned.is_empty() && view.roster.invitation_of(view.identity.node).is_none() {
         tracing::warn!(
@@ -272,7 +281,7 @@ struct StartOptions {
 }
 
 async fn serve(
-    source: Source,
+    source: ConfigSource,
     settings: Settings,
     start: StartOptions,
     Signals { terminate, interrupt, hangup }: Signals,
@@ -281,7 +290,7 @@ async fn serve(
     let id = node.handle.view().identity.node;
     tracing::info!(%id, name = settings.node_name, address = %node.address, tls = !settings.plain, "listening");
     if start.is_invited_late {
-        tell_of_late_invitation(&node, &settings);
+        warn_of_late_invitation(&node, &settings);
     }
     if start.accept_clock {
         node.handle.accept_clock().await;
@@ -290,11 +299,12 @@ async fn serve(
     let manager = source.manager.clone();
     manager.ready();
     let following = task::spawn(manager.clone().follow(node.handle.clone()));
-    let farewell = Farewell { terminate, interrupt, drain: settings.drain, handle: node.handle.clone(), manager };
-    let reloads = task::spawn(source.reload_at(hangup, node.reloader(settings)));
+    let shutdown =
+        ShutdownSignals { terminate, interrupt, drain: settings.drain, handle: node.handle.clone(), manager };
+    let reloads = task::spawn(source.reload_loop(hangup, node.reloader(settings)));
     let stop = node.stopper();
     let signals = task::spawn(async move {
-        farewell.said().await;
+        shutdown.wait().await;
         stop.send_replace(true);
     });
     let outcome = node.ended().await;
@@ -306,26 +316,26 @@ async fn serve(
 }
 
 /// The signals that end a node, and what the node does before it stops.
-struct Farewell {
+struct ShutdownSignals {
     terminate: Signal,
     interrupt: Signal,
     drain: Duration,
     handle: Handle,
-    manager: Manager,
+    manager: ServiceManager,
 }
 
-impl Farewell {
+impl ShutdownSignals {
     /// Waits for a signal. After SIGTERM the node still serves for a while, but reports that it is not ready, so that
     /// callers go elsewhere. Another signal ends this grace period.
-    async fn said(mut self) {
+    async fn wait(mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {
-                self.manager.stopping(DRAIN);
+                self.manager.stopping(DRAIN_TIMEOUT);
                 return tracing::info!("SIGINT: stopping");
             }
             _ = self.terminate.recv() => {}
         }
-        self.manager.stopping(self.drain + DRAIN);
+        self.manager.stopping(self.drain + DRAIN_TIMEOUT);
         self.handle.leave();
         tracing::info!(drain_s = self.drain.as_secs(), "SIGTERM: stopping");
         tokio::select! {
@@ -337,19 +347,19 @@ impl Farewell {
 }
 
 /// Where the settings of this process come from, and the log level, which belongs to the whole process.
-struct Source {
+struct ConfigSource {
     config: PathBuf,
     log_level: LogLevel,
-    manager: Manager,
+    manager: ServiceManager,
 }
 
-impl Source {
+impl ConfigSource {
     /// Reads the configuration again at each of these signals, and certificates when their files have changed.
-    async fn reload_at(self, mut hangup: Signal, mut reloader: Reloader) {
+    async fn reload_loop(self, mut hangup: Signal, mut reloader: Reloader) {
         loop {
             tokio::select! {
                 signal = hangup.recv() => match signal {
-                    Some(()) => self.hang_up(&mut reloader).await,
+                    Some(()) => self.handle_sighup(&mut reloader).await,
                     None => return,
                 },
                 renewed = reloader.renewed(CERTIFICATE_INTERVAL) => match renewed {
@@ -362,7 +372,7 @@ impl Source {
         }
     }
 
-    async fn hang_up(&self, reloader: &mut Reloader) {
+    async fn handle_sighup(&self, reloader: &mut Reloader) {
         self.manager.reloading();
         let outcome = self.reload(reloader).await;
         self.manager.ready();

@@ -10,12 +10,12 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
 use super::pod;
-use crate::cli::{Failure, place, print, variable};
+use crate::cli::{Failure, locate, print, variable};
 use symbolon_server::cluster::new_pod::{HealthServer, Member, PodService};
 use symbolon_server::config::Settings;
 use symbolon_server::http::SetupResponder;
 use symbolon_server::net::listeners::Listeners;
-use symbolon_server::runtime::systemd::{self, Manager};
+use symbolon_server::runtime::systemd::{self, ServiceManager};
 use symbolon_server::setup::first_start::{PendingSetup, SetupServer};
 use symbolon_server::telemetry::{self, LogLevel};
 
@@ -33,7 +33,7 @@ pub(super) struct Process {
     /// The signals that this process handles, once it waits for setup or for a cluster, or else from the start of the
     /// node. Until then a signal ends the process at once.
     pub(super) signals: Option<Signals>,
-    pub(super) manager: Manager,
+    pub(super) manager: ServiceManager,
     pub(super) socket: Option<Arc<TcpListener>>,
 }
 
@@ -82,7 +82,7 @@ impl Process {
         settings.notices.iter().for_each(|notice| tracing::warn!("{notice}"));
         settings.plaintext_warnings().for_each(|warning| tracing::warn!("{warning}"));
         let socket = opened_socket(settings).map_err(Failure::Usage)?;
-        let manager = Manager::at(variable("NOTIFY_SOCKET").as_deref())
+        let manager = ServiceManager::at(variable("NOTIFY_SOCKET").as_deref())
             .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;
         Ok(Process { runtime: new_runtime(settings)?, log_level, signals: None, manager, socket })
     }
@@ -166,7 +166,7 @@ fn new_runtime(settings: &Settings) -> Result<Runtime, Failure> {
 
 /// Prints the link to the setup page, and logs it too, for operators who see only the log.
 fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
-    let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
+    let (dir, link, another) = (dir.display(), &*open.link, locate::command_for_link(dir));
     let elsewhere = match &open.here {
         Some(here) => format!("If that address does not point to this host yet, replace it with {here}.\n"),
         None if open.is_anywhere => {
@@ -194,7 +194,7 @@ fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String
     let address = socket
         .local_addr()
         .map_err(|problem| format!("cannot read the address of the service manager's socket: {problem}"))?;
-    if !systemd::leads_to(settings.listen, address) {
+    if !systemd::reaches_socket(settings.listen, address) {
         let listen = settings.listen;
         tracing::warn!(
             %address,

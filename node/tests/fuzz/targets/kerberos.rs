@@ -1,7 +1,7 @@
 //! `Negotiate` tokens and keytabs.
 
 use symbolon_core::login::NegotiateToken;
-use symbolon_core::testkit::kerberos::Wrapping;
+use symbolon_core::testkit::kerberos::TokenFraming;
 use symbolon_server::directory::kerberos::Keytab;
 
 /// The acceptor receives exactly the authenticator whose hash is recorded.
@@ -15,7 +15,7 @@ pub fn token(bytes: &[u8]) -> bool {
 }
 
 pub fn tokens() -> Vec<Vec<u8>> {
-    Wrapping::ALL.map(|wrapping| wrapping.token(&[7; 200], b"authenticator")).into()
+    TokenFraming::ALL.map(|wrapping| wrapping.token(&[7; 200], b"authenticator")).into()
 }
 
 pub fn keytab(bytes: &[u8]) -> bool {

@@ -12,24 +12,24 @@ use symbolon_server::crypto::provider::production;
 
 const MESSAGE: &[u8] = b"a message";
 
-struct Both {
+struct ProviderPair {
     providers: [Crypto; 2],
     signer: Arc<dyn SigningKey>,
     /// The same key twice.
     kem: [Arc<dyn DecapsulationKey>; 2],
 }
 
-static BOTH: LazyLock<Both> = LazyLock::new(|| {
+static PROVIDERS: LazyLock<ProviderPair> = LazyLock::new(|| {
     let providers = [soft::crypto(Arc::new(SeededRandom::new([9; 32]))), production()];
     let (_, signer) = providers[0].generate_signing_key();
     let kem = [0, 1].map(|provider| providers[provider].kem.decapsulation_key(&[8; 64]));
-    Both { providers, signer, kem }
+    ProviderPair { providers, signer, kem }
 });
 
 /// The first byte selects what the rest is parsed as. Short input is padded with zeros.
 pub fn keys(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
-    let Both { providers: [soft, aws], signer, kem } = &*BOTH;
+    let ProviderPair { providers: [soft, aws], signer, kem } = &*PROVIDERS;
     match kind {
         0 => {
             let (point, rest) = (padded::<65>(bytes), bytes.get(65..).unwrap_or_default());
@@ -94,7 +94,7 @@ fn padded<const N: usize>(bytes: &[u8]) -> [u8; N] {
 }
 
 pub fn examples() -> Vec<Vec<u8>> {
-    let Both { providers: [soft, _], signer, kem } = &*BOTH;
+    let ProviderPair { providers: [soft, _], signer, kem } = &*PROVIDERS;
     let (point, signature) = (signer.public(), signer.sign(MESSAGE));
     let der = p256::ecdsa::Signature::from_slice(&signature).expect("a signature").to_der();
     let (ciphertext, _) = soft.kem.encapsulate(kem[0].public(), &*soft.random).expect("a key");

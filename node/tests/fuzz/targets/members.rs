@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{Invitation, fingerprint, welcoming};
+use symbolon_core::admin::{Invitation, fingerprint, welcome_message};
 use symbolon_core::config::MAX_VALUE_BYTES;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::soft::{self, SeededRandom};
@@ -15,68 +15,68 @@ use symbolon_core::crypto::{Crypto, JwsPublicKey, SigningKey, spki_der_ml_kem, s
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::*;
 use symbolon_core::time::Wall;
-use symbolon_server::cluster::join::{self, Welcome};
+use symbolon_server::cluster::join::{self, JoinResponse};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider::production;
 
 /// Fields that a value lacks may be written with their defaults.
-const MORE_BYTES: usize = 1024;
+const MAX_GROWTH_BYTES: usize = 1024;
 
 /// A check for each typed collection. The first byte of the input selects one.
 pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
-    same::<Client>,
-    same::<ClientSecret>,
-    same::<Scope>,
-    same::<WrappingKeyMeta>,
-    same::<Profile>,
-    same::<Sub>,
-    same::<Credential>,
-    same::<Authenticator>,
-    same::<Passkey>,
-    same::<RecoveryCodes>,
-    same::<Membership>,
-    same::<Group>,
-    same::<Origin>,
-    same::<Consent>,
-    same::<McpServerMark>,
-    same::<ExchangeRule>,
-    same::<SubjectSalt>,
-    same::<UpstreamIdentity>,
-    same::<TrustedIssuer>,
-    same::<SharedSecrets>,
-    same::<AppRule>,
-    same::<AppDenial>,
-    same::<FactorResets>,
-    same::<StoredSection>,
-    same::<SiteLogo>,
-    same::<Ownership>,
-    same::<AppliedMark>,
-    same::<OffboardingSchedule>,
-    same::<OffboardingRecord>,
-    same::<Exposure>,
-    same::<RoleGroups>,
-    same::<AppLogo>,
-    same::<ApiToken>,
-    same::<UserInvitation>,
-    same::<SentInvitation>,
-    same::<InvitationUse>,
-    same::<ClusterPolicies>,
-    same::<FilePolicyStart>,
-    same::<Enrolments>,
-    same::<Alias>,
-    same::<AliasOwner>,
-    same::<AppOrigin>,
-    same::<EmailChange>,
-    same::<AppPassword>,
-    same::<SamlCertificate>,
-    same::<AppCertificates>,
-    same::<ImportedPassword>,
-    same::<ImportedSecret>,
-    same::<FormerSubjects>,
-    same::<SubjectOwner>,
-    same::<TotpKey>,
-    same::<PasskeyHandle>,
-    same::<symbolon_core::state::ImportMarker>,
+    round_trips::<Client>,
+    round_trips::<ClientSecret>,
+    round_trips::<Scope>,
+    round_trips::<WrappingKeyMeta>,
+    round_trips::<Profile>,
+    round_trips::<Sub>,
+    round_trips::<Credential>,
+    round_trips::<Authenticator>,
+    round_trips::<Passkey>,
+    round_trips::<RecoveryCodes>,
+    round_trips::<Membership>,
+    round_trips::<Group>,
+    round_trips::<UsersFileMarker>,
+    round_trips::<Consent>,
+    round_trips::<McpServerMark>,
+    round_trips::<ExchangeRule>,
+    round_trips::<SubjectSalt>,
+    round_trips::<UpstreamIdentity>,
+    round_trips::<TrustedIssuer>,
+    round_trips::<SharedSecrets>,
+    round_trips::<AppRule>,
+    round_trips::<AppDenial>,
+    round_trips::<FactorResets>,
+    round_trips::<StoredSection>,
+    round_trips::<SiteLogo>,
+    round_trips::<Ownership>,
+    round_trips::<AppliedMark>,
+    round_trips::<OffboardingSchedule>,
+    round_trips::<OffboardingRecord>,
+    round_trips::<Exposure>,
+    round_trips::<RoleGroups>,
+    round_trips::<AppLogo>,
+    round_trips::<ApiToken>,
+    round_trips::<UserInvitation>,
+    round_trips::<SentInvitation>,
+    round_trips::<InvitationUse>,
+    round_trips::<ClusterPolicies>,
+    round_trips::<FilePolicyStart>,
+    round_trips::<Enrolments>,
+    round_trips::<Alias>,
+    round_trips::<AliasOwner>,
+    round_trips::<AppOrigin>,
+    round_trips::<EmailChange>,
+    round_trips::<AppPassword>,
+    round_trips::<SamlCertificate>,
+    round_trips::<AppCertificates>,
+    round_trips::<ImportedPassword>,
+    round_trips::<ImportedSecret>,
+    round_trips::<FormerSubjects>,
+    round_trips::<SubjectOwner>,
+    round_trips::<TotpKey>,
+    round_trips::<PasskeyHandle>,
+    round_trips::<symbolon_core::state::ImportMarker>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -85,9 +85,11 @@ pub fn member(data: &[u8]) -> bool {
 }
 
 /// A decoded value is within its bounds and survives re-encoding, both alone and on top of its original bytes.
-fn same<T: Member>(bytes: &[u8]) -> bool {
+fn round_trips<T: CollectionValue>(bytes: &[u8]) -> bool {
     let former = Value::from_bytes(bytes);
-    let Some(read) = former.read::<T>().filter(|_| bytes.len() + MORE_BYTES < MAX_VALUE_BYTES) else { return false };
+    let Some(read) = former.read::<T>().filter(|_| bytes.len() + MAX_GROWTH_BYTES < MAX_VALUE_BYTES) else {
+        return false;
+    };
     for written in [Value::of(read), Value::edit(read, &former)] {
         let written = written.expect("what was read can be written");
         assert!(written.read::<T>() == Some(read), "{}: it changed", T::NAME);
@@ -127,57 +129,56 @@ pub fn members() -> Vec<Vec<u8>> {
     let (sub, created, delivery) = (Sub([8; 16]), Wall(7), InvitationDelivery::Failed);
     let crew = Some(["crew".to_owned()].into());
     let values = [
-        of(&client()),
-        of(&ClientSecret { current: [1; 32], former, registration: None, creation: None }),
-        of(&Scope { description: "read".into() }),
-        of(&WrappingKeyMeta { created }),
-        of(&Profile { email: Some("eva@example.org".into()), claims, ..Profile::default() }),
-        of(&sub),
-        of(&Credential { password: "hash".into(), changed: created, sub: None, by_link: None }),
-        of(&Authenticator { sub, secret: [5; AUTHENTICATOR_SECRET_BYTES], added: created, resets: None }),
-        of(&passkey(sub, created)),
-        of(&RecoveryCodes { sub, hashes: vec![[3; 16].into()], resets: None }),
-        of(&Membership::default()),
-        of(&Group { description: Some("All".into()), ..Group::default() }),
-        of(&Origin { policy_defaults: Some(1) }),
-        of(&consent()),
-        of(&McpServerMark {}),
-        of(&ExchangeRule::sample(1)),
-        of(&SubjectSalt { salt: [6; 32] }),
-        of(&UpstreamIdentity {
-            user: "eva".into(),
-            sub,
-            issuer: "https://accounts.example".into(),
-            name: "eva@example.com".into(),
-            added: Wall(1),
-            is_removed: true,
-            changes: 3,
-            groups: Some(["it".into()].into()),
-            is_email_verified: Some(true),
+        encode_value(&client()),
+        encode_value(&ClientSecret { current: [1; 32], former, registration: None, creation: None }),
+        encode_value(&Scope { description: "read".into() }),
+        encode_value(&WrappingKeyMeta { created }),
+        encode_value(&Profile { email: Some("eva@example.org".into()), claims, ..Profile::default() }),
+        encode_value(&sub),
+        encode_value(&Credential { password: "hash".into(), changed: created, sub: None, by_link: None }),
+        encode_value(&Authenticator { sub, secret: [5; AUTHENTICATOR_SECRET_BYTES], added: created, resets: None }),
+        encode_value(&passkey(sub, created)),
+        encode_value(&RecoveryCodes { sub, hashes: vec![[3; 16].into()], resets: None }),
+        encode_value(&Membership::default()),
+        encode_value(&Group { description: Some("All".into()), ..Group::default() }),
+        encode_value(&UsersFileMarker { policy_defaults: Some(1) }),
+        encode_value(&consent()),
+        encode_value(&McpServerMark {}),
+        encode_value(&ExchangeRule::sample(1)),
+        encode_value(&SubjectSalt { salt: [6; 32] }),
+        encode_value(&upstream_identity(sub)),
+        encode_value(&TrustedIssuer::sample(1)),
+        encode_value(&SharedSecrets { texts: vec!["secret".into()] }),
+        encode_value(&AppRule {
+            groups: crew.clone(),
+            second_factor: Some(SecondFactor::Required),
+            former_groups: crew,
         }),
-        of(&TrustedIssuer::sample(1)),
-        of(&SharedSecrets { texts: vec!["secret".into()] }),
-        of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
-        of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
-        of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
-        of(&stored_section()),
-        of(&SiteLogo { bytes: vec![7; 16] }),
-        of(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
-        of(&AppliedMark {}),
-        of(&OffboardingSchedule { sub: Sub([7; 16]), at: Wall(1), by: "operator".into(), author: None }),
-        of(&offboarding_record()),
-        of(&Exposure::default()),
-        of(&RoleGroups {
+        encode_value(&AppDenial { user: "eva".into(), by: "user ada".into() }),
+        encode_value(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
+        encode_value(&stored_section()),
+        encode_value(&SiteLogo { bytes: vec![7; 16] }),
+        encode_value(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
+        encode_value(&AppliedMark {}),
+        encode_value(&OffboardingSchedule { sub: Sub([7; 16]), at: Wall(1), by: "operator".into(), author: None }),
+        encode_value(&offboarding_record()),
+        encode_value(&Exposure::default()),
+        encode_value(&RoleGroups {
             admin_group: "admins".into(),
             helper_group: "crew".into(),
             revisions: Some([1, 0]),
             is_helper_from_option: false,
         }),
-        of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
-        of(&api_token(sub)),
-        of(&invitation(sub)),
-        of(&SentInvitation { sub, content: vec![0].into(), delivery, problem: "550".into() }),
-        of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
+        encode_value(&AppLogo {
+            media_type: "image/png".into(),
+            image: vec![7; 16],
+            version: 1,
+            creation: Some([8; 16]),
+        }),
+        encode_value(&api_token(sub)),
+        encode_value(&invitation(sub)),
+        encode_value(&SentInvitation { sub, content: vec![0].into(), delivery, problem: "550".into() }),
+        encode_value(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
     let values = values.chain(imported_hashes()).chain(imported_identity());
@@ -187,7 +188,21 @@ pub fn members() -> Vec<Vec<u8>> {
         email_hash: Some(7),
         deletions: None,
     };
-    values.chain([of(&marker)]).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+    values.chain([encode_value(&marker)]).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+fn upstream_identity(sub: Sub) -> UpstreamIdentity {
+    UpstreamIdentity {
+        user: "eva".into(),
+        sub,
+        issuer: "https://accounts.example".into(),
+        name: "eva@example.com".into(),
+        added: Wall(1),
+        is_removed: true,
+        changes: 3,
+        groups: Some(["it".into()].into()),
+        is_email_verified: Some(true),
+    }
 }
 
 fn invitation(sub: Sub) -> UserInvitation {
@@ -316,7 +331,7 @@ fn api_token(sub: Sub) -> ApiToken {
 /// An accepted value survives a round trip through JSON.
 pub fn plain(data: &[u8]) -> bool {
     let Some((kind, text)) = data.split_first() else { return false };
-    let Some((_, kind)) = Kind::plain().nth(usize::from(*kind)) else { return false };
+    let Some((_, kind)) = CollectionInfo::plain().nth(usize::from(*kind)) else { return false };
     let Some(value) = serde_json::from_slice(text).ok().and_then(|json| (kind.parse)(json).ok()) else {
         return false;
     };
@@ -327,11 +342,11 @@ pub fn plain(data: &[u8]) -> bool {
 }
 
 pub fn plain_members() -> Vec<Vec<u8>> {
-    let samples = Kind::plain().map(|(_, kind)| (kind.sample)(1).to_string());
+    let samples = CollectionInfo::plain().map(|(_, kind)| (kind.sample)(1).to_string());
     samples.zip(0_u8..).map(|(sample, kind)| [&[kind], sample.as_bytes()].concat()).collect()
 }
 
-/// A cluster of Alice, and somebody whom she invited.
+/// A cluster that consists of Alice's node and a node that it invited.
 struct Cluster {
     crypto: Crypto,
     settings: Settings,
@@ -353,7 +368,7 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
 });
 
 impl Cluster {
-    fn said(&self) -> Vec<Statement> {
+    fn statements(&self) -> Vec<Statement> {
         let said = |author: &dyn SigningKey, node: NodeId, invitation| {
             Statement::sign(author, &self.key.public(), (StatementKind::Admit, node), invitation, Wall(5))
         };
@@ -373,7 +388,7 @@ pub fn statement(data: &[u8]) -> bool {
     let key = cluster.key.public();
     let is_signed = read.is_signed(&cluster.crypto, &key);
     assert_eq!(is_signed, read.is_signed(&production(), &key), "both providers judge alike");
-    let own = cluster.said();
+    let own = cluster.statements();
     assert_eq!(is_signed, own.contains(&read), "nobody else has a key");
     let all = own.iter().chain([&read]).cloned().collect::<Vec<_>>();
     let members = |said: &[Statement]| Roster::of(key, said, &cluster.crypto).members().collect::<Vec<_>>();
@@ -382,7 +397,7 @@ pub fn statement(data: &[u8]) -> bool {
 }
 
 pub fn statements() -> Vec<Vec<u8>> {
-    CLUSTER.said().iter().map(Statement::to_bytes).collect()
+    CLUSTER.statements().iter().map(Statement::to_bytes).collect()
 }
 
 /// An invitation, or the answer to one. Even if the member that invited signs whatever it likes, the newcomer accepts
@@ -394,9 +409,9 @@ pub fn welcome(data: &[u8]) -> bool {
         return true;
     }
     let Cluster { crypto, settings, alice, newcomer, invitation, .. } = &*CLUSTER;
-    let signature = alice.signer().sign(&welcoming(newcomer.node(), text));
+    let signature = alice.signer().sign(&welcome_message(newcomer.node(), text));
     let answer = json!({ "welcome": text, "signature": URL_SAFE_NO_PAD.encode(signature) });
-    let Ok(Welcome { file, peers, .. }) = Welcome::open(&answer, settings, invitation, newcomer) else {
+    let Ok(JoinResponse { file, peers, .. }) = JoinResponse::open(&answer, settings, invitation, newcomer) else {
         return false;
     };
     let roster = Roster::of(file.key, &file.statements, crypto);
@@ -416,14 +431,14 @@ pub fn welcomes() -> Vec<Vec<u8>> {
         "cluster": settings.cluster_name,
         "issuer": settings.issuer,
         "cluster_key": encode(&key.public()),
-        "statements": CLUSTER.said().iter().map(|said| encode(&said.to_bytes())).collect::<Vec<_>>(),
+        "statements": CLUSTER.statements().iter().map(|said| encode(&said.to_bytes())).collect::<Vec<_>>(),
         "peers": [peer],
     });
     let code = encode(&[&invitation.fingerprint[..], &invitation.seed[..]].concat());
     vec![told.to_string().into_bytes(), format!("n1.example/{code}").into_bytes()]
 }
 
-fn of<T: Member>(value: &T) -> Vec<u8> {
+fn encode_value<T: CollectionValue>(value: &T) -> Vec<u8> {
     Value::of(value).expect("within its bounds").raw().to_vec()
 }
 

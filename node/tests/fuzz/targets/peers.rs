@@ -12,25 +12,25 @@ use symbolon_core::crdt::{Cell, Digest, Dot, Epoch, Hlc, Incarnation, NodeId, Op
 use symbolon_core::crypto::soft::SeededRandom;
 use symbolon_core::crypto::{Crypto, JwsPublicKey, node_id};
 use symbolon_core::state::{
-    CellId, Client, EntryId, EntryKind, EntryValue, KeyStage, Names, NodeRecord, PinnedPeer, PublishedKey,
+    CellId, Client, CutoffVector, EntryId, EntryKind, EntryValue, KeyStage, NodeRecord, PinnedPeer, PublishedKey,
     RESTRICTIONS, Value, WrappingKeyId,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
-use symbolon_core::wire::message::{self, Arrival, Body, Message, Part};
+use symbolon_core::wire::message::{self, Body, DeltaPart, Message, WireEntry};
 use symbolon_core::wire::record::{self, MAX_RECORD_BYTES};
 use symbolon_core::wire::row::{self, Meta};
 use symbolon_core::wire::{WireFault, packet, query};
 use symbolon_server::crypto::provider::production;
 
 /// Alice, who sends one frame to Bob. Both exist twice: with the cryptography of the core, and with that of a node.
-struct Two {
+struct PeerPair {
     alice: [Node; 2],
     bob: [Node; 2],
     frame: Vec<u8>,
 }
 
-static TWO: LazyLock<Two> = LazyLock::new(|| {
+static PEERS: LazyLock<PeerPair> = LazyLock::new(|| {
     // The same randomness makes the same keys.
     let twins = |seed: u8| {
         let random = Arc::new(SeededRandom::new([seed; 32]));
@@ -38,12 +38,12 @@ static TWO: LazyLock<Two> = LazyLock::new(|| {
     };
     let (alice, bob) = (twins(1), twins(2));
     let frame = alice[0].seal_to(&bob[0], &alice[0].packet_to(&bob[0], b"hello"));
-    Two { alice, bob, frame }
+    PeerPair { alice, bob, frame }
 });
 
 /// Only the exact frame that Alice signed is accepted. Both crypto providers agree on every input.
 pub fn frame(data: &[u8]) -> bool {
-    let Two { alice, bob, frame } = &*TWO;
+    let PeerPair { alice, bob, frame } = &*PEERS;
     let [soft, aws] = [0, 1].map(|provider| bob[provider].read(&[&alice[provider]], data));
     assert_eq!(soft, aws, "both providers judge alike");
     assert_eq!(soft.is_ok(), data == frame, "only what was signed is good");
@@ -51,7 +51,7 @@ pub fn frame(data: &[u8]) -> bool {
 }
 
 pub fn frames() -> Vec<Vec<u8>> {
-    vec![TWO.frame.clone()]
+    vec![PEERS.frame.clone()]
 }
 
 /// A decoded packet survives a round trip, and its encoding is no longer than the input.
@@ -64,7 +64,7 @@ pub fn packet(data: &[u8]) -> bool {
 }
 
 pub fn packets() -> Vec<Vec<u8>> {
-    let Two { alice, bob, .. } = &*TWO;
+    let PeerPair { alice, bob, .. } = &*PEERS;
     vec![packet::encode(&alice[0].packet_to(&bob[0], b"hello")).to_vec()]
 }
 
@@ -123,7 +123,7 @@ pub fn messages() -> Vec<Vec<u8>> {
 pub fn record(data: &[u8]) -> bool {
     let Ok(read) = record::decode(&data.into(), [0; 64]) else { return false };
     assert!(data.len() <= MAX_RECORD_BYTES);
-    let key = &TWO.alice[1];
+    let key = &PEERS.alice[1];
     let signed = record::sign(read.clone(), &*key.signing, &CLUSTER);
     assert!(record::verify(&signed, &*key.verifying, &CLUSTER));
     if signed.raw.len() <= MAX_RECORD_BYTES {
@@ -142,24 +142,24 @@ pub fn records() -> Vec<Vec<u8>> {
 pub fn row(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     match kind {
-        0 => same(bytes, row::read_cell_row, row::cell),
-        1 => same(bytes, row::read_meta, row::meta),
-        2 => same(bytes, row::read_mark, |(seq, signed)| row::mark(*seq, *signed)),
-        3 => same(bytes, row::read_pinned, row::pinned),
-        4 => same(bytes, row::read_record, row::record),
-        5 => same(bytes, row::read_statement, |statement| row::statement(statement)),
-        6 => same(bytes, row::read_cell_key, row::cell_key),
-        7 => same(bytes, row::read_mark_key, |replica| row::mark_key(*replica)),
+        0 => round_trips(bytes, row::read_cell_row, row::cell),
+        1 => round_trips(bytes, row::read_meta, row::meta),
+        2 => round_trips(bytes, row::read_mark, |(seq, signed)| row::mark(*seq, *signed)),
+        3 => round_trips(bytes, row::read_pinned, row::pinned),
+        4 => round_trips(bytes, row::read_record, row::record),
+        5 => round_trips(bytes, row::read_statement, |statement| row::statement(statement)),
+        6 => round_trips(bytes, row::read_cell_key, row::cell_key),
+        7 => round_trips(bytes, row::read_mark_key, |replica| row::mark_key(*replica)),
         8 => {
             let Some((key, value)) = bytes.split_first_chunk::<25>() else { return false };
             let read = |bytes: &[u8]| row::read_entry(key, bytes);
-            same(value, read, |(_, _, expiry, value)| row::entry(*expiry, value))
+            round_trips(value, read, |(_, _, expiry, value)| row::entry(*expiry, value))
         }
         _ => false,
     }
 }
 
-fn same<T: PartialEq + Debug>(
+fn round_trips<T: PartialEq + Debug>(
     bytes: &[u8],
     read: impl Fn(&[u8]) -> Result<T, WireFault>,
     write: impl Fn(&T) -> Vec<u8>,
@@ -171,7 +171,7 @@ fn same<T: PartialEq + Debug>(
 
 pub fn rows() -> Vec<Vec<u8>> {
     let meta = Meta { incarnation: Incarnation(4), floor: vec![(replica(1), 3)], ..Meta::default() };
-    let key = TWO.alice[0].signing.public();
+    let key = PEERS.alice[0].signing.public();
     let pinned = PinnedPeer::new(NodeId(node_id(&key)), key, Box::new([6; 1184]), "https://n1");
     let entry = EntryId::new(EntryKind::SESSION, [1; 16]);
     let rows = [
@@ -202,7 +202,7 @@ fn cell() -> Cell<Value> {
 }
 
 fn signed_record() -> NodeRecord {
-    let key = &TWO.alice[0];
+    let key = &PEERS.alice[0];
     let point = key.signing.public();
     let published = |public, stage| PublishedKey { kid: "kid".into(), public, published: Wall(5), stage };
     let unsigned = NodeRecord {
@@ -224,7 +224,7 @@ fn signed_record() -> NodeRecord {
         local_sections: Default::default(),
         role_groups: None,
         ldap_url: Default::default(),
-        unconfirmed: Some(symbolon_core::state::Unconfirmed::Restored),
+        unconfirmed: Some(symbolon_core::state::RecoveryMark::Restored),
         signed: Wall(8),
         raw: [].into(),
         signature: [0; 64],
@@ -234,7 +234,7 @@ fn signed_record() -> NodeRecord {
 
 /// A gossip message with every field filled in.
 fn full_message() -> Message {
-    let arrival = |kind, value| Arrival { kind, id: [1; 16], expiry: Wall(9), value };
+    let arrival = |kind, value| WireEntry { kind, id: [1; 16], expiry: Wall(9), value };
     Message {
         number: 9,
         base: 8,
@@ -244,7 +244,7 @@ fn full_message() -> Message {
         changes: vec![(replica(1), 5), (replica(2), 6)],
         digest: Digest([1; 16]),
         buckets: vec![Digest([2; 16]); 2],
-        part: Some(Part {
+        part: Some(DeltaPart {
             index: 0,
             last: true,
             full: true,
@@ -259,7 +259,7 @@ fn full_message() -> Message {
         your_record: 8,
         arrivals: vec![
             arrival(EntryKind::SESSION, EntryValue::default()),
-            arrival(EntryKind::CUTOFF, Names::one(replica(1), 3).write()),
+            arrival(EntryKind::CUTOFF, CutoffVector::one(replica(1), 3).write()),
         ],
         kinds: 0b1110,
         expiring: Digest([7; 16]),

@@ -9,14 +9,14 @@ use std::sync::LazyLock;
 use oauth_fixture::flow::Flow;
 use oauth_fixture::foreign::ForeignSigner;
 use oauth_fixture::{ISSUER, World, client, soft_crypto};
-use symbolon_core::ask::{Context, Known, Outcome, Question};
 use symbolon_core::crypto::Crypto;
-use symbolon_core::oauth::{Form, IssueToken, Issued, OAuthError, Presentation};
+use symbolon_core::oauth::{ClientRequest, Form, GrantedTokens, IssueToken, OAuthError};
+use symbolon_core::request::{Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer, View};
 use symbolon_server::crypto::provider::production;
 
-/// An outside issuer, whose keys are those of [`Provider::key`].
-pub const OUTSIDE: &str = "https://builds.example";
+/// An external issuer, whose keys are those of [`Provider::key`].
+pub const EXTERNAL_ISSUER: &str = "https://builds.example";
 /// The grant type that accepts the outside issuer's tokens.
 pub const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
@@ -41,17 +41,17 @@ pub static PROVIDER: LazyLock<Provider> = LazyLock::new(|| {
     world.register("bank", bank);
     let grants = [JWT_BEARER.to_owned()].into();
     world.register("deploy", Client { grants, ..client(ClientAuthMethod::None, &["read"]) });
-    world.put("builds", &outside(key.jwks()));
+    world.put("builds", &external_issuer(key.jwks()));
     let code = flow.code();
     let refresh_token = flow.redeem(&code, "").expect("a fresh code").refresh_token.expect("it may have one");
     Provider { flow, key, refresh_token: refresh_token.to_string() }
 });
 
 /// The outside issuer with these keys.
-pub fn outside(jwks: String) -> TrustedIssuer {
+pub fn external_issuer(jwks: String) -> TrustedIssuer {
     let subjects = [("repo:shop:*".to_owned(), "deploy".to_owned())].into();
     TrustedIssuer {
-        issuer: OUTSIDE.into(),
+        issuer: EXTERNAL_ISSUER.into(),
         jwks: Some(jwks),
         subjects,
         introspected: true,
@@ -71,14 +71,14 @@ impl Provider {
         let state = View { replay_cache: Default::default(), ..view.clone() };
         question.decide(&Context {
             state: &state,
-            known: &Known::default(),
+            known: &WorkResults::default(),
             now: world.reading(),
             crypto: &world.crypto,
         })
     }
 
     /// The result of a token request, if it has one without asking peers or doing slow work.
-    pub fn issue(&self, request: Presentation) -> Option<Result<Issued, OAuthError>> {
+    pub fn issue(&self, request: ClientRequest) -> Option<Result<GrantedTokens, OAuthError>> {
         answer(self.decide(&IssueToken(request)))
     }
 
@@ -97,17 +97,17 @@ pub fn answer<T>(outcome: Outcome<T>) -> Option<T> {
 }
 
 /// A request with these parameters, if they fit into a form.
-pub fn present(form: &str) -> Option<Presentation> {
-    Some(Presentation::new(None, Form::parse(form.as_bytes()).ok()?))
+pub fn client_request(form: &str) -> Option<ClientRequest> {
+    Some(ClientRequest::new(None, Form::parse(form.as_bytes()).ok()?))
 }
 
 /// Splits the input into its first line and the rest.
-pub fn two_texts(data: &[u8]) -> Option<(&str, &str)> {
+pub fn split_first_line(data: &[u8]) -> Option<(&str, &str)> {
     str::from_utf8(data).ok()?.split_once('\n')
 }
 
 /// An audience that is this server, alone or among others. Clients may also name the address that they call.
-pub fn names_us(audience: &serde_json::Value) -> bool {
+pub fn is_our_audience(audience: &serde_json::Value) -> bool {
     let is_ours = |name: &serde_json::Value| *name == ISSUER || *name == format!("{ISSUER}/token");
     is_ours(audience) || audience.as_array().is_some_and(|names| names.iter().any(is_ours))
 }

@@ -11,21 +11,23 @@ use serde_json::{Value as Json, json};
 use sha2::{Digest, Sha256};
 use software_key::SoftwareKey;
 use symbolon_core::admin::Register;
-use symbolon_core::ask::{Change, Outcome};
 use symbolon_core::config::{Config, Registration};
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::SigningKey;
-use symbolon_core::login::webauthn::{Answer, Response};
-use symbolon_core::login::{AddPasskey, AskForPasskey, LogInWithPasskey, NewPasskey, OpenSession, Session, operator};
-use symbolon_core::oauth::{
-    Authorization, Authorize, ClientCertificate, Form, MAX_PARAMETERS, Presentation, Proof, verify,
+use symbolon_core::login::webauthn::{AuthenticatorResponse, PublicKeyCredential};
+use symbolon_core::login::{
+    AddPasskey, BeginPasskeyLogin, BeginPasskeyRegistration, LogInWithPasskey, OpenSession, Session, operator,
 };
-use symbolon_core::state::{Client, Member, View};
+use symbolon_core::oauth::{
+    Authorization, Authorize, ClientCertificate, ClientRequest, Form, MAX_PARAMETERS, SignatureCache, verify,
+};
+use symbolon_core::request::{Change, Outcome};
+use symbolon_core::state::{Client, CollectionValue, View};
 use symbolon_server::net::callers;
 
 use super::provider::oauth_fixture::flow::{APP, VERIFIER};
 use super::provider::oauth_fixture::{ISSUER, NOW, SECRET, basic, config, soft_crypto};
-use super::provider::{PROVIDER, Provider, answer, present, two_texts};
+use super::provider::{PROVIDER, Provider, answer, client_request, split_first_line};
 
 /// A parsed form matches what the usual library parses, and has each parameter once.
 pub fn form(data: &[u8]) -> bool {
@@ -82,17 +84,17 @@ pub fn queries() -> Vec<Vec<u8>> {
 /// A request for a token: its `Authorization` header, and the form. A token is issued only for a correct secret, and is
 /// valid.
 pub fn token_request(data: &[u8]) -> bool {
-    let Some((authorization, form)) = two_texts(data) else { return false };
+    let Some((authorization, form)) = split_first_line(data) else { return false };
     let Ok(form) = Form::parse(form.as_bytes()) else { return false };
     let in_form = form.get("client_secret") == Some(SECRET);
     let in_header = authorization.split_once(' ').and_then(|(_, encoded)| STANDARD.decode(encoded.trim()).ok());
     let in_header = in_header.is_some_and(|text| text.len() >= SECRET.len());
     let shown = Some(authorization).filter(|header| !header.is_empty());
-    let request = Presentation::new(shown, form);
+    let request = ClientRequest::new(shown, form);
     let Some(Ok(issued)) = PROVIDER.issue(request) else { return false };
     assert!(in_form || in_header, "a token without a secret");
     let token = issued.sign().access_token;
-    verify(&PROVIDER.flow.world.view, &token, NOW, &Proof::default()).expect("a fresh token is good");
+    verify(&PROVIDER.flow.world.view, &token, NOW, &SignatureCache::default()).expect("a fresh token is good");
     true
 }
 
@@ -108,12 +110,12 @@ pub fn token_requests() -> Vec<Vec<u8>> {
     requests.map(String::into_bytes).into()
 }
 
-/// The input is a cookie as a browser sends it or, after a zero byte, the content that a node seals in one. No session
-/// can be forged, and none is valid for ever.
+/// The input is a cookie as a browser sends it or, after a zero byte, the plaintext that a node encrypts into one. No
+/// session can be forged, and every session expires.
 pub fn cookie(data: &[u8]) -> bool {
     let Provider { flow, .. } = &*PROVIDER;
     let cookie = match data.split_first() {
-        Some((0, session)) => sealed(session),
+        Some((0, session)) => encrypt_cookie(session),
         _ => String::from_utf8_lossy(data).into_owned(),
     };
     let is_genuine = cookie == flow.cookie || data.first() == Some(&0);
@@ -123,8 +125,8 @@ pub fn cookie(data: &[u8]) -> bool {
     true
 }
 
-/// Seals arbitrary bytes as a session cookie, as a malicious node could.
-fn sealed(session: &[u8]) -> String {
+/// Encrypts arbitrary bytes as a session cookie, as a malicious node could.
+fn encrypt_cookie(session: &[u8]) -> String {
     let world = &PROVIDER.flow.world;
     let key = world.view.wrapping.sealing().expect("there is a key");
     let head = [&[2], &key.id.0[..]].concat();
@@ -155,8 +157,8 @@ struct Browser {
 
 static BROWSER: LazyLock<Browser> = LazyLock::new(|| {
     let session = PROVIDER.flow.session();
-    let new = answer(PROVIDER.decide(&NewPasskey { session: session.clone() }));
-    let old = answer(PROVIDER.decide(&AskForPasskey { browser: "browser".to_owned().into() }));
+    let new = answer(PROVIDER.decide(&BeginPasskeyRegistration { session: session.clone() }));
+    let old = answer(PROVIDER.decide(&BeginPasskeyLogin { browser: "browser".to_owned().into() }));
     let (Some(Ok(new)), Some(Ok(old))) = (new, old) else { panic!("the server asks for passkeys") };
     let add = AddPasskey { session: session.clone(), name: String::new(), answer: authenticator().create(&new) };
     let Outcome::Done { answer: Ok(_), changes } = PROVIDER.decide(&add) else { panic!("it is right") };
@@ -192,7 +194,7 @@ pub fn passkey(data: &[u8]) -> bool {
         }
         1 => {
             let mut shown = authenticator().get(old);
-            let Response { client_data, authenticator_data, signature, .. } = &mut shown.response;
+            let AuthenticatorResponse { client_data, authenticator_data, signature, .. } = &mut shown.response;
             *authenticator_data = bytes.to_vec();
             *signature = authenticator().sign(&[bytes, &Sha256::digest(client_data)].concat());
             let question = LogInWithPasskey { browser: "browser".to_owned().into(), answer: shown };
@@ -204,7 +206,7 @@ pub fn passkey(data: &[u8]) -> bool {
             is_in
         }
         _ => {
-            let read = serde_json::from_slice::<Answer>(bytes);
+            let read = serde_json::from_slice::<PublicKeyCredential>(bytes);
             read.is_ok_and(|read| matches!(answer(PROVIDER.decide(&add(read))), Some(Ok(_))))
         }
     }
@@ -224,7 +226,7 @@ pub fn certificate(data: &[u8]) -> bool {
     for is_vouched_for in [false, true] {
         let Some(read) = ClientCertificate::read(data, is_vouched_for) else { return false };
         assert_eq!(read.thumbprint(), URL_SAFE_NO_PAD.encode(Sha256::digest(data)));
-        let request = present("grant_type=client_credentials&client_id=bank").expect("a small form");
+        let request = client_request("grant_type=client_credentials&client_id=bank").expect("a small form");
         is_proven = matches!(PROVIDER.issue(request.with_certificate(Some(Arc::new(read)))), Some(Ok(_)));
         assert!(!is_proven || is_vouched_for && data.windows(4).any(|part| part == b"bank"));
     }
@@ -276,7 +278,7 @@ pub fn registrations() -> Vec<Vec<u8>> {
     [usual, signing].map(|document| document.to_string().into_bytes()).into()
 }
 
-/// The proof of the operator at the machine. Only the one that was made with the identity of the node is good.
+/// An operator proof is valid only if it was signed with the node's identity.
 pub fn operator_proof(data: &[u8]) -> bool {
     let Ok(header) = str::from_utf8(data) else { return false };
     let world = &PROVIDER.flow.world;
@@ -301,9 +303,9 @@ pub fn operator_proofs() -> Vec<Vec<u8>> {
 
 /// A PROXY protocol header: a complete one yields the caller's address, and a truncated one yields none.
 pub fn proxy_header(bytes: &[u8]) -> bool {
-    let Ok(named) = callers::named(bytes) else { return false };
+    let Ok(named) = callers::parse_proxy_header(bytes) else { return false };
     if let Some((_, less)) = bytes.split_last() {
-        assert!(callers::named(less).is_err(), "a header has one end");
+        assert!(callers::parse_proxy_header(less).is_err(), "a header has one end");
     }
     named.is_some()
 }

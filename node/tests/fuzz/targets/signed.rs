@@ -6,12 +6,17 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value as Json, json};
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::SigningKey;
-use symbolon_core::oauth::{Authorization, Authorize, Introspect, IssueToken, KeyProof, Proof, fresh_nonce, verify};
+use symbolon_core::oauth::{
+    Authorization, Authorize, DpopProof, Introspect, IssueToken, SignatureCache, fresh_nonce, verify,
+};
 use symbolon_core::state::{CellId, TrustedIssuer, Value, View};
 use symbolon_core::time::Wall;
 
 use super::provider::oauth_fixture::{ISSUER, NOW, SECRET};
-use super::provider::{JWT_BEARER, OUTSIDE, PROVIDER, Provider, answer, names_us, outside, present, two_texts};
+use super::provider::{
+    EXTERNAL_ISSUER, JWT_BEARER, PROVIDER, Provider, answer, client_request, external_issuer, is_our_audience,
+    split_first_line,
+};
 use super::requests::is_registered;
 
 const ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
@@ -31,17 +36,17 @@ fn date(claims: &Json, name: &str) -> f64 {
 
 /// One of our own access tokens, from a compromised node. It is refused if it has expired or is not ours.
 pub fn access_token(data: &[u8]) -> bool {
-    let Some((header, claims)) = two_texts(data) else { return false };
+    let Some((header, claims)) = split_first_line(data) else { return false };
     let view = &PROVIDER.flow.world.view;
     let signer = view.signer.as_ref().expect("the server has a key");
     let token = signed_by(&*signer.key, &header.replace("KID", &signer.kid), claims);
-    let is_good = verify(view, &token, NOW, &Proof::default()).is_ok();
+    let is_good = verify(view, &token, NOW, &SignatureCache::default()).is_ok();
     if is_good {
         let claims = read(claims);
         assert_eq!(claims["iss"], ISSUER);
         assert!(date(&claims, "exp") > NOW.seconds() as f64 && claims["client_id"].is_string());
     }
-    let asked = present(&format!("client_id=post&client_secret={SECRET}&token={token}")).map(Introspect::new);
+    let asked = client_request(&format!("client_id=post&client_secret={SECRET}&token={token}")).map(Introspect::new);
     if let Some(question) = asked {
         serde_json::to_value(answer(PROVIDER.decide(&question)).and_then(Result::ok)).expect("an answer is JSON");
     }
@@ -68,13 +73,13 @@ pub fn access_tokens() -> Vec<Vec<u8>> {
 
 /// A client assertion is accepted only if it is for this server, is valid now, and names no other client.
 pub fn client_assertion(data: &[u8]) -> bool {
-    let Some((header, claims)) = two_texts(data) else { return false };
+    let Some((header, claims)) = split_first_line(data) else { return false };
     let text = PROVIDER.key.sign_text(header, claims);
     let form = format!("grant_type=client_credentials&client_assertion_type={ASSERTION}&client_assertion={text}");
-    let Some(Ok(_)) = present(&form).and_then(|request| PROVIDER.issue(request)) else { return false };
+    let Some(Ok(_)) = client_request(&form).and_then(|request| PROVIDER.issue(request)) else { return false };
     let claims = read(claims);
     assert_eq!((&claims["iss"], &claims["sub"]), (&json!("signer"), &json!("signer")));
-    assert!(names_us(&claims["aud"]) && date(&claims, "exp") >= PROVIDER.now_s() as f64);
+    assert!(is_our_audience(&claims["aud"]) && date(&claims, "exp") >= PROVIDER.now_s() as f64);
     true
 }
 
@@ -86,11 +91,11 @@ pub fn client_assertions() -> Vec<Vec<u8>> {
 
 /// A token is bound to a key if the proof names the request.
 pub fn dpop_proof(data: &[u8]) -> bool {
-    let Some((header, claims)) = two_texts(data) else { return false };
+    let Some((header, claims)) = split_first_line(data) else { return false };
     let Provider { key, .. } = &*PROVIDER;
-    let proof = KeyProof::new(key.sign_text(header, claims));
+    let proof = DpopProof::new(key.sign_text(header, claims));
     let form = format!("grant_type=client_credentials&client_id=post&client_secret={SECRET}");
-    let request = present(&form).expect("a small form").with_proof(Some(proof));
+    let request = client_request(&form).expect("a small form").with_proof(Some(proof));
     let Some(Ok(issued)) = PROVIDER.issue(request) else { return false };
     assert_eq!(issued.sign().token_type, "DPoP");
     let claims = read(claims);
@@ -110,9 +115,9 @@ pub fn dpop_proofs() -> Vec<Vec<u8>> {
     vec![lines(&header, &claims), lines(&header, &with_nonce)]
 }
 
-/// Whatever an app signs as its request, the browser goes to an address of an app.
+/// For any signed request object, the browser is redirected only to a registered redirect URI.
 pub fn request_object(data: &[u8]) -> bool {
-    let Some((header, claims)) = two_texts(data) else { return false };
+    let Some((header, claims)) = split_first_line(data) else { return false };
     let Provider { key, flow, .. } = &*PROVIDER;
     let query = format!("client_id=web&request={}", key.sign_text(header, claims));
     let question = Authorize::new(&query, Some(flow.cookie.clone().into()));
@@ -133,18 +138,18 @@ pub fn request_objects() -> Vec<Vec<u8>> {
 
 /// A program gets a token only if the outside issuer's token is for this server and is valid now.
 pub fn outside_token(data: &[u8]) -> bool {
-    let Some((header, claims)) = two_texts(data) else { return false };
+    let Some((header, claims)) = split_first_line(data) else { return false };
     let token = PROVIDER.key.sign_text(header, claims);
     let form = format!("client_id=deploy&grant_type={JWT_BEARER}&assertion={token}");
-    let is_taken = matches!(present(&form).and_then(|request| PROVIDER.issue(request)), Some(Ok(_)));
+    let is_taken = matches!(client_request(&form).and_then(|request| PROVIDER.issue(request)), Some(Ok(_)));
     if is_taken {
         let claims = read(claims);
         assert!(claims["sub"].as_str().is_some_and(|subject| subject.starts_with("repo:shop:")));
-        assert!(claims["iss"] == OUTSIDE && names_us(&claims["aud"]));
+        assert!(claims["iss"] == EXTERNAL_ISSUER && is_our_audience(&claims["aud"]));
         assert!(date(&claims, "exp") >= PROVIDER.now_s() as f64);
     }
     let form = format!("client_id=post&client_secret={SECRET}&token={token}");
-    if let Some(question) = present(&form).map(Introspect::new) {
+    if let Some(question) = client_request(&form).map(Introspect::new) {
         serde_json::to_value(answer(PROVIDER.decide(&question)).and_then(Result::ok)).expect("an answer is JSON");
     }
     is_taken
@@ -156,13 +161,13 @@ pub fn outside_tokens() -> Vec<Vec<u8>> {
 
 fn outside_claims() -> Json {
     let now = PROVIDER.now_s();
-    json!({ "iss": OUTSIDE, "sub": "repo:shop:main", "aud": ISSUER, "iat": now, "exp": now + 300, "scope": "read" })
+    json!({ "iss": EXTERNAL_ISSUER, "sub": "repo:shop:main", "aud": ISSUER, "iat": now, "exp": now + 300, "scope": "read" })
 }
 
 /// Keys that an outside issuer publishes: a token counts only if its key is among them.
 pub fn key_set(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
-    let issuer = outside(text.to_owned());
+    let issuer = external_issuer(text.to_owned());
     let Ok(value) = Value::of(&issuer) else { return false };
     let Provider { key, flow, .. } = &*PROVIDER;
     let mut view: View = flow.world.view.clone();
@@ -172,7 +177,7 @@ pub fn key_set(data: &[u8]) -> bool {
     for algorithm in ["ES256", "RS256", "PS256", "EdDSA"] {
         let token = key.sign(&json!({ "alg": algorithm }), &outside_claims());
         let form = format!("client_id=deploy&grant_type={JWT_BEARER}&assertion={token}");
-        let question = IssueToken(present(&form).expect("a small form"));
+        let question = IssueToken(client_request(&form).expect("a small form"));
         if let Some(Ok(_)) = answer(PROVIDER.decide_on(&view, &question)) {
             let jwk = key.jwk();
             is_taken = true;

@@ -5,37 +5,37 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value as Json, json};
-use symbolon_core::ask::{Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::{Config, Upstream, UpstreamProtocol};
 use symbolon_core::login::LogInFromUpstream;
-use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
+use symbolon_core::request::{Context, Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::View;
 
 use super::provider::oauth_fixture::config;
-use super::provider::{PROVIDER, two_texts};
+use super::provider::{PROVIDER, split_first_line};
 
-const THERE: &str = "https://accounts.example";
-const US: &str = "us";
-/// More than a sign-in asks.
-const MOST_CALLS: usize = 40;
+const UPSTREAM_ISSUER: &str = "https://accounts.example";
+const CLIENT_ID: &str = "us";
+/// An upper bound on the calls that one sign-in makes.
+const MAX_CALLS: usize = 40;
 
-/// A person who was redirected to the provider.
-struct Traveller {
+/// A sign-in whose user has been redirected to the provider.
+struct PendingSignIn {
     state: View,
     asked: BTreeMap<String, String>,
     cookie: String,
 }
 
-static TRAVELLER: LazyLock<Traveller> = LazyLock::new(|| traveller(UpstreamProtocol::OpenId));
-static AT_GITHUB: LazyLock<Traveller> = LazyLock::new(|| traveller(UpstreamProtocol::GitHub));
+static OPENID_SIGN_IN: LazyLock<PendingSignIn> = LazyLock::new(|| begin_sign_in(UpstreamProtocol::OpenId));
+static GITHUB_SIGN_IN: LazyLock<PendingSignIn> = LazyLock::new(|| begin_sign_in(UpstreamProtocol::GitHub));
 
-fn traveller(protocol: UpstreamProtocol) -> Traveller {
+fn begin_sign_in(protocol: UpstreamProtocol) -> PendingSignIn {
     let upstream = Upstream {
         protocol,
-        base_url: THERE.into(),
+        base_url: UPSTREAM_ISSUER.into(),
         name: "work".into(),
-        issuer: THERE.into(),
-        client_id: US.into(),
+        issuer: UPSTREAM_ISSUER.into(),
+        client_id: CLIENT_ID.into(),
         client_secret: "secret".to_owned().into(),
         adds_users: true,
         groups_claim: "groups".into(),
@@ -44,24 +44,26 @@ fn traveller(protocol: UpstreamProtocol) -> Traveller {
     };
     let config = Arc::new(Config { upstreams: vec![upstream], ..config() });
     let state = View { config, ..PROVIDER.flow.world.view.clone() };
-    let question = LeaveFor { upstream: "work".into(), request: PROVIDER.flow.query(""), ties: None };
-    let left = decide(&state, &question, |path| Some(right(path, ""))).expect("it is decided").expect("it is right");
+    let question = StartUpstreamSignIn { upstream: "work".into(), request: PROVIDER.flow.query(""), ties: None };
+    let left = decide(&state, &question, |path| Some(valid_response(path, "")))
+        .expect("it is decided")
+        .expect("it is right");
     let (_, query) = left.address.split_once('?').expect("a query");
-    Traveller { state, asked: serde_urlencoded::from_str(query).expect("pairs"), cookie: left.cookie.to_string() }
+    PendingSignIn { state, asked: serde_urlencoded::from_str(query).expect("pairs"), cookie: left.cookie.to_string() }
 }
 
 /// Decides a question, with `says` supplying the provider's responses. Returns the answer, if one is reached.
 fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option<String>) -> Option<Q::Answer> {
     let world = &PROVIDER.flow.world;
-    let mut known = Known::default();
-    for _ in 0..MOST_CALLS {
+    let mut known = WorkResults::default();
+    for _ in 0..MAX_CALLS {
         let on = Context { state, known: &known, now: world.reading(), crypto: &world.crypto };
         match question.decide(&on) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return Some(answer),
             Outcome::Work(Work::Call(call)) => {
-                let path = call.address.strip_prefix(THERE).and_then(|path| path.split('?').next());
+                let path = call.address.strip_prefix(UPSTREAM_ISSUER).and_then(|path| path.split('?').next());
                 let text = says(path.unwrap_or_default()).map(Arc::from);
-                known.learn(Worked::Called { address: call.address, text, is_new: true });
+                known.learn(WorkResult::Called { address: call.address, text, is_new: true });
             }
             Outcome::Work(_) => return None,
         }
@@ -70,7 +72,7 @@ fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option
 }
 
 /// The provider's valid response at one of its paths.
-fn right(path: &str, nonce: &str) -> String {
+fn valid_response(path: &str, nonce: &str) -> String {
     match path {
         "/token" => tokens(&json!({ "alg": "ES256" }).to_string(), &claims(nonce).to_string()),
         "/jwks" => PROVIDER.key.jwks(),
@@ -81,8 +83,8 @@ fn right(path: &str, nonce: &str) -> String {
         "/api/v3/user/orgs" => json!([{ "login": "it" }]).to_string(),
         "/api/v3/user/teams" => json!([{ "slug": "ops", "organization": { "login": "it" } }]).to_string(),
         _ => json!({
-            "issuer": THERE, "authorization_endpoint": format!("{THERE}/go"), "token_endpoint": format!("{THERE}/token"),
-            "userinfo_endpoint": format!("{THERE}/userinfo"), "jwks_uri": format!("{THERE}/jwks"),
+            "issuer": UPSTREAM_ISSUER, "authorization_endpoint": format!("{UPSTREAM_ISSUER}/go"), "token_endpoint": format!("{UPSTREAM_ISSUER}/token"),
+            "userinfo_endpoint": format!("{UPSTREAM_ISSUER}/userinfo"), "jwks_uri": format!("{UPSTREAM_ISSUER}/jwks"),
         })
         .to_string(),
     }
@@ -90,7 +92,7 @@ fn right(path: &str, nonce: &str) -> String {
 
 fn claims(nonce: &str) -> Json {
     let now = PROVIDER.now_s();
-    json!({ "iss": THERE, "aud": US, "sub": "ada", "iat": now, "exp": now + 300, "nonce": nonce })
+    json!({ "iss": UPSTREAM_ISSUER, "aud": CLIENT_ID, "sub": "ada", "iat": now, "exp": now + 300, "nonce": nonce })
 }
 
 fn tokens(header: &str, claims: &str) -> String {
@@ -121,23 +123,23 @@ const GITHUB: u8 = 6;
 pub fn answers(data: &[u8]) -> bool {
     let Some((&kind, bytes)) = data.split_first() else { return false };
     let Ok(text) = str::from_utf8(bytes) else { return false };
-    let Traveller { state, asked, cookie } = if kind < GITHUB { &*TRAVELLER } else { &*AT_GITHUB };
-    let nonce = &TRAVELLER.asked["nonce"];
+    let PendingSignIn { state, asked, cookie } = if kind < GITHUB { &*OPENID_SIGN_IN } else { &*GITHUB_SIGN_IN };
+    let nonce = &OPENID_SIGN_IN.asked["nonce"];
     let text = text.replace("NONCE", nonce);
-    let signed = two_texts(text.as_bytes());
+    let signed = split_first_line(text.as_bytes());
     let says = |path: &str| match (kind, signed) {
-        _ if PATHS.get(usize::from(kind)) != Some(&path) => Some(right(path, nonce)),
+        _ if PATHS.get(usize::from(kind)) != Some(&path) => Some(valid_response(path, nonce)),
         (SIGNED_ID_TOKEN, Some((header, claims))) => Some(tokens(header, claims)),
         (SIGNED_USERINFO, Some((header, claims))) => Some(PROVIDER.key.sign_text(header, claims)),
         _ => Some(text.clone()),
     };
     let answer = Form::parse(format!("code=c&state={}", asked["state"]).as_bytes()).expect("a small form");
-    let question = ComeBack { upstream: "work".into(), answer, cookie: Some(cookie.clone().into()) };
+    let question = UpstreamCallback { upstream: "work".into(), answer, cookie: Some(cookie.clone().into()) };
     let Some(Ok(who)) = decide(state, &question, says).map(|returned| returned.who) else { return false };
     assert!(kind < GITHUB || who.subject.parse::<u64>().is_ok(), "{}", who.subject);
     if let Some((_, claims)) = signed.filter(|_| kind == SIGNED_ID_TOKEN) {
         let claims: Json = serde_json::from_str(claims).expect("what was accepted is JSON");
-        assert_eq!((&claims["iss"], &claims["nonce"]), (&json!(THERE), &json!(asked["nonce"])));
+        assert_eq!((&claims["iss"], &claims["nonce"]), (&json!(UPSTREAM_ISSUER), &json!(asked["nonce"])));
         assert_eq!(claims["sub"], *who.subject);
     }
     decide(state, &LogInFromUpstream(who), |_| None).is_some()
@@ -146,7 +148,7 @@ pub fn answers(data: &[u8]) -> bool {
 pub fn examples() -> Vec<Vec<u8>> {
     let text = |kind: u8, path: &str| match kind {
         SIGNED_ID_TOKEN | SIGNED_USERINFO => format!("{}\n{}", json!({ "alg": "ES256" }), claims("NONCE")),
-        _ => right(path, &TRAVELLER.asked["nonce"]),
+        _ => valid_response(path, &OPENID_SIGN_IN.asked["nonce"]),
     };
     (0_u8..).zip(PATHS).map(|(kind, path)| [&[kind], text(kind, path).as_bytes()].concat()).collect()
 }

@@ -11,9 +11,9 @@ use std::thread;
 use anyhow::{Context, Result};
 use clap::Args;
 
-use super::{Ended, Misasked};
-use crate::fleet::{Program, Seeds, quietly, run_one};
+use super::{CommandStatus, UsageError};
 use crate::report::out;
+use crate::seed_runner::{Program, Seeds, quietly, run_one};
 use crate::world::{RunMode, World};
 
 /// The seeds to compare, and the builds that run them.
@@ -52,7 +52,7 @@ pub struct Steps {
 
 impl Determinism {
     /// Compares the traces of the seeds in this world.
-    pub fn run(&self, world: &impl World) -> Result<Ended> {
+    pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let path = std::env::current_exe().context("cannot determine the path of this program")?;
         let program = Program { path, arguments: world.arguments() };
         let (differences, ways) = match self.against.clone() {
@@ -65,10 +65,10 @@ impl Determinism {
                 (program.compare_with_itself(self.seeds, self.jobs), ways)
             }
         };
-        let (differences, mut out) = (differences.map_err(Misasked)?, out());
+        let (differences, mut out) = (differences.map_err(UsageError)?, out());
         if differences.is_empty() {
             writeln!(out, "{} seeds produced identical traces {ways}", self.seeds.count())?;
-            return Ok(Ended::Well);
+            return Ok(CommandStatus::Well);
         }
         for difference in differences {
             let seeds: Vec<String> = difference.seeds.iter().map(u64::to_string).collect();
@@ -77,13 +77,13 @@ impl Determinism {
                 writeln!(out, "seed {seed}:\n{step}")?;
             }
         }
-        Ok(Ended::Badly)
+        Ok(CommandStatus::Badly)
     }
 }
 
 impl Traces {
     /// Prints the hash of each run, in the order in which the runs end.
-    pub fn run(&self, world: &impl World) -> Result<Ended> {
+    pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let next = AtomicU64::new(0);
         let take = || {
             let index = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|index| *index < self.seeds.count())?;
@@ -100,13 +100,13 @@ impl Traces {
                 traces.into_iter().try_for_each(|(seed, trace)| writeln!(out, "{seed} {}", hex(&trace)))
             })
         })?;
-        Ok(Ended::Well)
+        Ok(CommandStatus::Well)
     }
 }
 
 impl Steps {
     /// Prints every step of the run.
-    pub fn run(&self, world: &impl World) -> Result<Ended> {
+    pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         for seed in self.after.iter().flat_map(|seeds| seeds.first..seeds.end) {
             quietly(|| run_one(world, seed));
         }
@@ -114,7 +114,7 @@ impl Steps {
         for step in quietly(|| world.run(&world.draw(self.seed), RunMode::Stepwise)).steps {
             writeln!(out, "{}  {}", &hex(&step.hash)[..16], step.what)?;
         }
-        Ok(Ended::Well)
+        Ok(CommandStatus::Well)
     }
 }
 

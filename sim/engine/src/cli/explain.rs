@@ -6,75 +6,75 @@ use anyhow::Result;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 
-use super::Ended;
-use super::source::{HOLDS, Selection};
-use crate::explain::{Effort, Explained, Point, explain};
-use crate::fleet::quietly;
-use crate::report::{out, words};
+use super::CommandStatus;
+use super::source::{NO_FAILURE, PlanSelection};
+use crate::explain::{ExplainBudget, Explanation, ReseedPoint, explain};
+use crate::report::{describe, out};
+use crate::seed_runner::quietly;
 use crate::world::{Plan as _, World};
 
 /// The most entries of the timeline that are printed around the moment at which a failure became certain.
-const MOST: usize = 30;
+const MAX_ENTRIES: usize = 30;
 /// The width of the bars.
-const WIDTH: u64 = 30;
+const BAR_WIDTH: u64 = 30;
 
 /// The failing plan, and how many runs the search may take.
 #[derive(Args)]
 pub struct Explain {
     #[command(flatten)]
-    plan: Selection,
+    plan: PlanSelection,
     /// The number of points in time at which to branch the run and repeat it with different random choices.
-    #[arg(long, default_value_t = Effort::USUAL.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
+    #[arg(long, default_value_t = ExplainBudget::USUAL.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     points: u64,
     /// The number of runs to repeat from each point in time.
-    #[arg(long, default_value_t = Effort::USUAL.salts, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
+    #[arg(long, default_value_t = ExplainBudget::USUAL.salts, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     salts: u64,
 }
 
 impl Explain {
     /// Repeats the plan in this world, and prints the moment at which its failure became certain.
-    pub fn run(&self, world: &impl World) -> Result<Ended> {
+    pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let plan = self.plan.read(world)?;
-        let effort = Effort { points: self.points, salts: self.salts };
+        let effort = ExplainBudget { points: self.points, salts: self.salts };
         let mut out = out();
-        let Some(explained) = quietly(|| explain(world, &plan, effort)) else {
-            writeln!(out, "{HOLDS}")?;
-            return Ok(Ended::Well);
+        let Some(explanation) = quietly(|| explain(world, &plan, effort)) else {
+            writeln!(out, "{NO_FAILURE}")?;
+            return Ok(CommandStatus::Well);
         };
-        let failure = explained.failure.clone().in_names(&explained.history);
-        writeln!(out, "{}\n{}\n", self.plan.line(world), failure.sentence(plan.nodes()))?;
-        shares(&mut out, &explained)?;
-        moment(&mut out, &explained)?;
+        let failure = explanation.failure.clone().in_names(&explanation.history);
+        writeln!(out, "{}\n{}\n", self.plan.replay_command(world), failure.sentence(plan.nodes()))?;
+        print_failure_rates(&mut out, &explanation)?;
+        print_critical_interval(&mut out, &explanation)?;
         writeln!(out, "\nEvents that led to the failure")?;
         for sentence in quietly(|| world.inspect(&plan, None)).story {
             writeln!(out, "  {}", sentence.text)?;
         }
-        Ok(Ended::Badly)
+        Ok(CommandStatus::Badly)
     }
 }
 
 /// Prints, for each moment, how many of the runs that were repeated from that moment still failed.
-fn shares(out: &mut impl Write, explained: &Explained) -> Result<()> {
+fn print_failure_rates(out: &mut impl Write, explanation: &Explanation) -> Result<()> {
     writeln!(out, "Each row repeats the run, with different random choices from that time on.\n")?;
     writeln!(out, "     reseeded from  still fail")?;
-    for point in &explained.points {
-        let filled = (point.failed * WIDTH).div_ceil(point.of.max(1)) as usize;
-        let bar = format!("{}{}", "█".repeat(filled), "·".repeat(WIDTH as usize - filled));
-        let mark = if Some(point.at_ms) == explained.certain_ms { "  ← inevitable from here" } else { "" };
-        let time = words::seconds(point.at_ms);
+    for point in &explanation.points {
+        let filled = (point.failed * BAR_WIDTH).div_ceil(point.of.max(1)) as usize;
+        let bar = format!("{}{}", "█".repeat(filled), "·".repeat(BAR_WIDTH as usize - filled));
+        let mark = if Some(point.at_ms) == explanation.certain_ms { "  ← inevitable from here" } else { "" };
+        let time = describe::seconds(point.at_ms);
         writeln!(out, "  {time:>16}  {bar}  {} of {}{mark}", point.failed, point.of)?;
     }
     Ok(())
 }
 
 /// Prints the moment at which the failure became certain, and what the timeline shows around it.
-fn moment(out: &mut impl Write, explained: &Explained) -> Result<()> {
-    let is_frequent = |point: &Point| 10 * point.failed >= 8 * point.of;
-    if explained.open_ms.is_some() && explained.points.iter().all(is_frequent) {
+fn print_critical_interval(out: &mut impl Write, explanation: &Explanation) -> Result<()> {
+    let is_frequent = |point: &ReseedPoint| 10 * point.failed >= 8 * point.of;
+    if explanation.open_ms.is_some() && explanation.points.iter().all(is_frequent) {
         let usually = "Nearly every run fails, regardless of random choices: the plan's steps cause the failure.";
         return Ok(writeln!(out, "\n{usually}")?);
     }
-    let (certain_ms, open_ms) = match (explained.certain_ms, explained.open_ms) {
+    let (certain_ms, open_ms) = match (explanation.certain_ms, explanation.open_ms) {
         (Some(certain_ms), Some(open_ms)) => (certain_ms, open_ms),
         (Some(_), None) => {
             let always = "Every run fails, regardless of random choices: the plan alone causes the failure.";
@@ -85,21 +85,21 @@ fn moment(out: &mut impl Write, explained: &Explained) -> Result<()> {
     write!(
         out,
         "\nThe failure became inevitable between {} and {}",
-        words::seconds(open_ms),
-        words::seconds(certain_ms)
+        describe::seconds(open_ms),
+        describe::seconds(certain_ms)
     )?;
-    let around = explained.around();
+    let around = explanation.around();
     if around.is_empty() {
         return Ok(writeln!(out, ". The timeline has no events in that interval.")?);
     }
     writeln!(out, ":\n")?;
-    let history = &explained.history;
-    for entry in around.iter().take(MOST).map(|place| &history.entries[*place]) {
-        let (time, node) = (words::seconds(entry.at_ms), entry.node.map_or("", |node| history.node(node)));
-        writeln!(out, "  {time:>10}  {node:<4}  {}", words::entry(history, entry))?;
+    let history = &explanation.history;
+    for entry in around.iter().take(MAX_ENTRIES).map(|index| &history.entries[*index]) {
+        let (time, node) = (describe::seconds(entry.at_ms), entry.node.map_or("", |node| history.node(node)));
+        writeln!(out, "  {time:>10}  {node:<4}  {}", describe::entry(history, entry))?;
     }
-    if around.len() > MOST {
-        writeln!(out, "  {:>10}  and {} more", "…", around.len() - MOST)?;
+    if around.len() > MAX_ENTRIES {
+        writeln!(out, "  {:>10}  and {} more", "…", around.len() - MAX_ENTRIES)?;
     }
     Ok(())
 }

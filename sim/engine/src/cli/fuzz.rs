@@ -8,17 +8,17 @@ use std::thread;
 use anyhow::Result;
 use clap::Args;
 
-use super::shrink::{Shrinking, budget};
-use super::{Ended, Misasked, all_reproduced, text_of};
-use crate::fleet::{
-    Confirmation, Done, Failed, Head, Interrupt, Kept, Line, Order, Progress, Scenario, Seeds, Shard, Why, run,
-    summary,
+use super::shrink::{ShrinkOptions, parse_budget};
+use super::{CommandStatus, UsageError, all_reproduced, read_text};
+use crate::report::{out, print_note};
+use crate::seed_runner::{
+    Confirmation, FailedSeed, Header, Interrupt, OutputLine, Progress, RunnerConfig, SavedPlan, Scenario, SeedResult,
+    Seeds, Shard, StopReason, run, summary,
 };
-use crate::report::{out, remark};
 use crate::span::Span;
 use crate::world::World;
 
-/// More threads than this are taken for a typing error.
+/// A larger thread count is assumed to be a typo.
 const MAX_JOBS: usize = 1024;
 
 /// The seeds to run, and when to stop.
@@ -31,10 +31,10 @@ pub struct Fuzz {
     #[arg(long, default_value = "0..1000")]
     seeds: Seeds,
     /// The number of threads. Defaults to the number of CPU cores.
-    #[arg(long, value_name = "N", value_parser = jobs)]
+    #[arg(long, value_name = "N", value_parser = parse_jobs)]
     jobs: Option<NonZeroUsize>,
     /// Starts no new seeds after this much time, such as 60s or 10m.
-    #[arg(long, value_parser = budget)]
+    #[arg(long, value_parser = parse_budget)]
     budget: Option<Span>,
     /// Runs one of N equal shards of the seeds: 1/N on the first machine, N/N on the last.
     #[arg(long, value_name = "I/N", default_value = "1/1")]
@@ -47,21 +47,21 @@ pub struct Fuzz {
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
     #[command(flatten)]
-    shrink: Shrinking,
+    shrink: ShrinkOptions,
     /// Prints the results as JSON lines, which `merge` can combine.
     #[arg(long)]
     json: bool,
 }
 
-pub(super) fn jobs(text: &str) -> Result<NonZeroUsize, String> {
+pub(super) fn parse_jobs(text: &str) -> Result<NonZeroUsize, String> {
     let jobs = text.parse().ok().filter(|jobs: &NonZeroUsize| jobs.get() <= MAX_JOBS);
     jobs.ok_or_else(|| format!("the number of threads must be between 1 and {MAX_JOBS}"))
 }
 
 impl Fuzz {
     /// Runs the seeds in this world. It starts no process, so any program or test can call it.
-    pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
-        self.run_order(&self.order(world, false)?)
+    pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
+        self.run_config(&self.config(world, false)?)
     }
 
     /// Runs the seeds in this world, and replays each failure in a fresh process. A failure that does not reproduce is
@@ -69,18 +69,18 @@ impl Fuzz {
     ///
     /// The running program must offer [`Replay`](super::Replay) as its subcommand `replay`, followed by
     /// [`World::arguments`]. A test binary does not: use [`Fuzz::run`] there.
-    pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<Ended> {
-        self.run_order(&self.order(world, true)?)
+    pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<CommandStatus> {
+        self.run_config(&self.config(world, true)?)
     }
 
-    fn order<W: World>(&self, world: &W, confirms: bool) -> Result<Order<W>, Misasked> {
-        let read = |file: &PathBuf| Scenario::new(world, file, text_of(file)?).map_err(Misasked);
+    fn config<W: World>(&self, world: &W, confirms: bool) -> Result<RunnerConfig<W>, UsageError> {
+        let read = |file: &PathBuf| Scenario::new(world, file, read_text(file)?).map_err(UsageError);
         let scenario = self.scenario.as_ref().map(read).transpose()?;
         if let Some(dir) = &self.keep {
-            std::fs::create_dir_all(dir).map_err(|error| Misasked(format!("{}: {error}", dir.display())))?;
+            std::fs::create_dir_all(dir).map_err(|error| UsageError(format!("{}: {error}", dir.display())))?;
         }
         let cores = || thread::available_parallelism().map_or(1, NonZeroUsize::get);
-        Ok(Order {
+        Ok(RunnerConfig {
             world: world.clone(),
             scenario,
             seeds: self.seeds,
@@ -94,57 +94,57 @@ impl Fuzz {
         })
     }
 
-    fn run_order<W: World>(&self, order: &Order<W>) -> Result<Ended> {
-        let mut progress = Progress::new(order.shard.count(order.seeds), order.budget)?;
+    fn run_config<W: World>(&self, config: &RunnerConfig<W>) -> Result<CommandStatus> {
+        let mut progress = Progress::new(config.shard.count(config.seeds), config.budget)?;
         let interrupt = Interrupt::listen()?;
-        let head = Head::new(order);
+        let head = Header::new(config);
         if self.json {
-            print(&Line::Head(head.clone()))?;
+            print(&OutputLine::Head(head.clone()))?;
         }
         let mut all_failed = Vec::new();
-        let sum = run(order, &interrupt, |done, sum| {
+        let totals = run(config, &interrupt, |done, totals| {
             if let Some(done) = done {
-                let Some(failed) = Failed::of(done, order) else { return Ok(()) };
-                progress.aside(|| self.tell(done, &failed))?;
+                let Some(failed) = FailedSeed::of(done, config) else { return Ok(()) };
+                progress.suspend(|| self.print_failure(done, &failed))?;
                 all_failed.push(failed);
             }
-            progress.turn(sum);
+            progress.update(totals);
             Ok(())
         })?;
         progress.end();
-        let ended = match sum.ended {
-            _ if sum.failed > 0 => Ended::Badly,
-            Why::Interrupted => Ended::Interrupted,
-            Why::All | Why::Budget | Why::Failures => Ended::Well,
+        let status = match totals.ended {
+            _ if totals.failed > 0 => CommandStatus::Badly,
+            StopReason::Interrupted => CommandStatus::Interrupted,
+            StopReason::All | StopReason::Budget | StopReason::Failures => CommandStatus::Well,
         };
         if self.json {
-            print(&Line::Sum(sum))?;
+            print(&OutputLine::Sum(totals))?;
         } else {
             all_failed.sort();
-            let head = Head { world: order.world.mode_name().to_owned(), ..head };
-            write!(out(), "{}", summary(&head, &all_failed, &sum))?;
+            let head = Header { world: config.world.mode_name().to_owned(), ..head };
+            write!(out(), "{}", summary(&head, &all_failed, &totals))?;
         }
         all_reproduced(&all_failed)?;
-        Ok(ended)
+        Ok(status)
     }
 
     /// Prints a failure that was just found.
-    fn tell(&self, done: &Done, failed: &Failed) -> Result<()> {
+    fn print_failure(&self, done: &SeedResult, failed: &FailedSeed) -> Result<()> {
         if self.json {
-            print(&Line::Failed(failed.clone()))?;
+            print(&OutputLine::Failed(failed.clone()))?;
         } else {
             writeln!(out(), "{}\n  {}", failed.replay, failed.sentence())?;
             failed.simulator_bug().iter().try_for_each(|line| writeln!(out(), "  {line}"))?;
         }
         if let Some(Confirmation::Unavailable(reason)) = &done.confirmation {
-            remark(&format!("  the failure could not be confirmed in a fresh process: {reason}"));
+            print_note(&format!("  the failure could not be confirmed in a fresh process: {reason}"));
         }
         match &done.kept {
-            Some(Ok(Kept { file, limit })) => {
+            Some(Ok(SavedPlan { file, limit })) => {
                 let limit = limit.map_or(String::new(), |limit| format!(", {limit}"));
-                remark(&format!("  saved the plan to {}{limit}", file.display()));
+                print_note(&format!("  saved the plan to {}{limit}", file.display()));
             }
-            Some(Err(problem)) => remark(&format!("  cannot save the plan: {problem}")),
+            Some(Err(problem)) => print_note(&format!("  cannot save the plan: {problem}")),
             None => {}
         }
         Ok(())
@@ -152,6 +152,6 @@ impl Fuzz {
 }
 
 /// Prints one line of JSON.
-pub(super) fn print(line: &Line) -> Result<()> {
+pub(super) fn print(line: &OutputLine) -> Result<()> {
     Ok(writeln!(out(), "{}", serde_json::to_string(line)?)?)
 }

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use clap::Args;
 
-use super::source::{Selection, Source};
-use super::{Ended, Misasked};
-use crate::fleet::{Seeds, quietly};
+use super::source::{PlanSelection, PlanSource};
+use super::{CommandStatus, UsageError};
 use crate::history::{Format, export};
-use crate::report::{out, remark};
+use crate::report::{out, print_note};
+use crate::seed_runner::{Seeds, quietly};
 use crate::world::{Inspection, Plan, World};
 
 /// If this many seeds at the start of a range have no client operations, the world is assumed not to record any.
@@ -25,7 +25,7 @@ const PANICKED: &str = "the simulation panicked, so there is no history; replay 
 pub struct ExportHistory {
     /// A seed, such as 42, or a plan file, such as plan.toml.
     #[arg(required_unless_present = "seeds")]
-    plan: Option<Source>,
+    plan: Option<PlanSource>,
     /// Overrides the plan's seed, which determines latencies, losses and all other random choices.
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     seed: Option<u64>,
@@ -43,9 +43,9 @@ pub struct ExportHistory {
 
 impl ExportHistory {
     /// Runs the plan or the seeds in this world, and writes their client histories, including those of failed runs.
-    pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
+    pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
         let read = |source| {
-            let selection = Selection::new(source, self.seed);
+            let selection = PlanSelection::new(source, self.seed);
             selection.check_output("--out", self.out.as_deref())?;
             selection.read(world)
         };
@@ -54,7 +54,7 @@ impl ExportHistory {
             (plan, Some((seeds, directory))) => self.export_range(world, plan.as_ref(), seeds, directory)?,
             (plan, None) => self.export_one(world, &plan.context("expected a seed or a plan file")?)?,
         };
-        Ok(if passed { Ended::Well } else { Ended::Badly })
+        Ok(if passed { CommandStatus::Well } else { CommandStatus::Badly })
     }
 
     fn format(&self) -> Format {
@@ -67,7 +67,7 @@ impl ExportHistory {
         let run = inspect(world, plan).context(PANICKED)?;
         if run.details.operations.is_empty() {
             let problem = match &run.verdict.failure {
-                Some(_) => Misasked(format!(
+                Some(_) => UsageError(format!(
                     "the run recorded no client operations before it failed, so there is nothing to export\n{}",
                     verdict(&run, plan)
                 )),
@@ -80,7 +80,7 @@ impl ExportHistory {
             Some(file) => write(file, &text)?,
             None => write!(out(), "{text}")?,
         }
-        remark(&summary(&run, plan));
+        print_note(&summary(&run, plan));
         Ok(run.verdict.failure.is_none())
     }
 
@@ -102,7 +102,7 @@ impl ExportHistory {
         for seed in seeds.first..seeds.end {
             let plan = plan_of(seed);
             let Some(run) = inspect(world, &plan) else {
-                remark(&format!("seed {seed}: {PANICKED}"));
+                print_note(&format!("seed {seed}: {PANICKED}"));
                 passed = false;
                 continue;
             };
@@ -110,7 +110,7 @@ impl ExportHistory {
             let text =
                 export(&run.details.operations, plan.nodes(), format).with_context(|| format!("seed {seed}"))?;
             write(&file, &text)?;
-            remark(&format!("{}: {}", file.display(), summary(&run, &plan)));
+            print_note(&format!("{}: {}", file.display(), summary(&run, &plan)));
             passed &= run.verdict.failure.is_none();
         }
         Ok(passed)
@@ -122,8 +122,8 @@ fn inspect<W: World>(world: &W, plan: &W::Plan) -> Option<Inspection> {
     quietly(|| catch_unwind(AssertUnwindSafe(|| world.inspect(plan, None)))).ok()
 }
 
-fn no_operations(runs: &str) -> Misasked {
-    Misasked(format!(
+fn no_operations(runs: &str) -> UsageError {
+    UsageError(format!(
         "{runs} recorded no client operations, so there is nothing to export. Add client requests to the plan. A \
          custom `World` must also record them in `World::inspect`, with `Details::begin_operation` and \
          `Details::end_operation`."

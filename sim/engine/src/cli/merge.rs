@@ -7,10 +7,10 @@ use anyhow::Result;
 use clap::Args;
 
 use super::fuzz::print;
-use super::source::text_of;
-use super::{Ended, Misasked, all_reproduced};
-use crate::fleet::{Head, Line, Merged, merge as add_up, read, summary};
-use crate::report::{out, remark};
+use super::source::read_text;
+use super::{CommandStatus, UsageError, all_reproduced};
+use crate::report::{out, print_note};
+use crate::seed_runner::{Header, MergedResults, OutputLine, merge as add_up, read, summary};
 
 /// The results to add up.
 #[derive(Args)]
@@ -25,33 +25,33 @@ pub struct Merge {
 
 impl Merge {
     /// Adds up the results.
-    pub fn run(&self) -> Result<Ended> {
+    pub fn run(&self) -> Result<CommandStatus> {
         self.run_with_mode_names(|name| name)
     }
 
     /// Like [`Merge::run`]. `mode_name` converts a world's name in JSON to its name in human-readable output.
-    pub fn run_with_mode_names(&self, mode_name: fn(&str) -> &str) -> Result<Ended> {
+    pub fn run_with_mode_names(&self, mode_name: fn(&str) -> &str) -> Result<CommandStatus> {
         let mut parts = Vec::new();
         for file in &self.files {
-            parts.extend(read(&file.display().to_string(), &text_of(file)?).map_err(Misasked)?);
+            parts.extend(read(&file.display().to_string(), &read_text(file)?).map_err(UsageError)?);
         }
-        let Merged { head, failed, sum } = add_up(&parts, mode_name).map_err(Misasked)?;
+        let MergedResults { head, failed, sum } = add_up(&parts, mode_name).map_err(UsageError)?;
         let missing = (!head.missing.is_empty())
             .then(|| format!("the results are incomplete; missing:\n{}", head.missing.join("\n")));
         if self.json {
-            print(&Line::Head(head))?;
-            failed.iter().try_for_each(|failed| print(&Line::Failed(failed.clone())))?;
-            print(&Line::Sum(sum))?;
+            print(&OutputLine::Head(head))?;
+            failed.iter().try_for_each(|failed| print(&OutputLine::Failed(failed.clone())))?;
+            print(&OutputLine::Sum(sum))?;
         } else {
-            let head = Head { world: mode_name(&head.world).to_owned(), ..head };
+            let head = Header { world: mode_name(&head.world).to_owned(), ..head };
             write!(out(), "{}", summary(&head, &failed, &sum))?;
         }
         match missing {
-            Some(missing) if failed.is_empty() => Err(Misasked(missing).into()),
+            Some(missing) if failed.is_empty() => Err(UsageError(missing).into()),
             missing => {
-                missing.iter().for_each(|missing| remark(missing));
+                missing.iter().for_each(|missing| print_note(missing));
                 all_reproduced(&failed)?;
-                Ok(if failed.is_empty() { Ended::Well } else { Ended::Badly })
+                Ok(if failed.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
             }
         }
     }

@@ -1,9 +1,11 @@
-//! The commands of a testbed, for any world: [`main`] is the whole command line of a program that tests one world. Other programs take the
-//! commands that they need, each a set of arguments that runs.
+//! The simulator's commands, generic over the [`World`]. [`main`] is the complete command line of a program that
+//! tests one world. Other programs can embed individual commands, each of which is a set of clap arguments with a
+//! `run` method.
 //!
-//! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, 3 if a
-//! failure did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader of the output closes it early, as `head` does, the command
-//! ends with 0 and prints no error. Any other trouble with the output is an error of the command.
+//! Exit codes: 0 if all checks passed, 1 if one failed, 2 if the arguments or the plan were invalid, 3 if a failure
+//! did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader
+//! closes the output early, as `head` does, the command exits with 0 and prints no error. Any other output error
+//! fails the command.
 
 mod bugs;
 mod determinism;
@@ -21,7 +23,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-pub use bugs::Bugs;
+pub use bugs::MutantsCommand;
 pub use determinism::{Determinism, Steps, Traces};
 pub use explain::Explain;
 pub use fuzz::Fuzz;
@@ -29,27 +31,27 @@ pub use history::ExportHistory;
 pub use merge::Merge;
 pub use replay::{Replay, Timeline};
 pub use search::Search;
-pub use shrink::{Shrink, Shrinking};
-pub use source::{Source, text_of};
+pub use shrink::{Shrink, ShrinkOptions};
+pub use source::{PlanSource, read_text};
 
-use crate::fleet::{Failed, INTERRUPTED};
-use crate::report::{is_unread, remark};
+use crate::report::{is_output_closed, print_note};
+use crate::seed_runner::{FailedSeed, INTERRUPTED};
 use crate::world::World;
 
 /// How a command ended.
-pub enum Ended {
-    /// Everything held.
+pub enum CommandStatus {
+    /// All checks passed.
     Well,
-    /// Something did not hold.
+    /// A check failed.
     Badly,
-    /// The command was interrupted; until then everything held.
+    /// The command was interrupted before any check failed.
     Interrupted,
 }
 
 /// An error in the arguments or the plan, with its reason.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct Misasked(pub String);
+pub struct UsageError(pub String);
 
 /// The error of a command that found failures which a fresh process did not reproduce, with their number.
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +62,7 @@ pub struct Misasked(pub String);
 struct NotReproduced(usize);
 
 /// Returns an error if any of these failures did not reproduce.
-fn all_reproduced(failed: &[Failed]) -> Result<(), NotReproduced> {
+fn all_reproduced(failed: &[FailedSeed]) -> Result<(), NotReproduced> {
     match failed.iter().filter(|failed| failed.reproduced == Some(false)).count() {
         0 => Ok(()),
         count => Err(NotReproduced(count)),
@@ -68,22 +70,22 @@ fn all_reproduced(failed: &[Failed]) -> Result<(), NotReproduced> {
 }
 
 /// Turns the result of a command into its exit code, and prints the error if there is one.
-pub fn exit(program: &str, done: Result<Ended>) -> ExitCode {
-    match done {
-        Ok(Ended::Well) => ExitCode::SUCCESS,
-        Ok(Ended::Badly) => ExitCode::FAILURE,
-        Ok(Ended::Interrupted) => ExitCode::from(INTERRUPTED),
-        Err(error) if is_unread(&error) => ExitCode::SUCCESS,
-        Err(error) if error.is::<Misasked>() => {
-            remark(&error.to_string());
+pub fn exit(program: &str, result: Result<CommandStatus>) -> ExitCode {
+    match result {
+        Ok(CommandStatus::Well) => ExitCode::SUCCESS,
+        Ok(CommandStatus::Badly) => ExitCode::FAILURE,
+        Ok(CommandStatus::Interrupted) => ExitCode::from(INTERRUPTED),
+        Err(error) if is_output_closed(&error) => ExitCode::SUCCESS,
+        Err(error) if error.is::<UsageError>() => {
+            print_note(&error.to_string());
             ExitCode::from(2)
         }
         Err(error) if error.is::<NotReproduced>() => {
-            remark(&error.to_string());
+            print_note(&error.to_string());
             ExitCode::from(3)
         }
         Err(error) => {
-            remark(&format!("{program}: {error:#}"));
+            print_note(&format!("{program}: {error:#}"));
             ExitCode::FAILURE
         }
     }
@@ -92,14 +94,14 @@ pub fn exit(program: &str, done: Result<Ended>) -> ExitCode {
 #[derive(Parser)]
 struct Arguments {
     #[command(subcommand)]
-    verb: Verb,
+    verb: EngineCommand,
     /// Enables this mutant (a deliberate bug); `bugs --list` lists the names.
     #[arg(long, global = true, value_name = "NAME")]
     bug: Option<String>,
 }
 
 #[derive(Subcommand)]
-enum Verb {
+enum EngineCommand {
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
     Fuzz(Fuzz),
     /// Searches for failures, guided by coverage, and saves the plan of each.
@@ -125,7 +127,7 @@ enum Verb {
     #[command(hide = true)]
     Steps(Steps),
     /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.
-    Bugs(Bugs),
+    Bugs(MutantsCommand),
 }
 
 /// Reads the command line, runs the command in this world, and returns its exit code.
@@ -134,25 +136,32 @@ enum Verb {
 pub fn main(world: &impl World) -> ExitCode {
     let arguments = Arguments::parse();
     let Some(world) = world.with_bug(arguments.bug.as_deref()) else {
-        let problem = Misasked(format!(
+        let problem = UsageError(format!(
             "unknown mutant {:?}; `bugs --list` lists the valid names",
             arguments.bug.unwrap_or_default()
         ));
         return exit(world.program(), Err(problem.into()));
     };
-    let done = match arguments.verb {
-        Verb::Fuzz(fuzz) => fuzz.run_and_confirm(&world),
-        Verb::Search(search) => search.run_and_confirm(&world),
-        Verb::Merge(merge) => merge.run(),
-        Verb::Replay(replay) => replay.run(&world),
-        Verb::Timeline(timeline) => timeline.run(&world),
-        Verb::History(history) => history.run(&world),
-        Verb::Explain(explain) => explain.run(&world),
-        Verb::Shrink(shrink) => shrink.run(&world),
-        Verb::Determinism(determinism) => determinism.run(&world),
-        Verb::Traces(traces) => traces.run(&world),
-        Verb::Steps(steps) => steps.run(&world),
-        Verb::Bugs(bugs) => bugs.run(&world),
+    let result = match arguments.verb {
+        EngineCommand::Fuzz(fuzz) => fuzz.run_and_confirm(&world),
+        EngineCommand::Search(search) => search.run_and_confirm(&world),
+        EngineCommand::Merge(merge) => merge.run(),
+        EngineCommand::Replay(replay) => replay.run(&world),
+        EngineCommand::Timeline(timeline) => timeline.run(&world),
+        EngineCommand::History(history) => history.run(&world),
+        EngineCommand::Explain(explain) => explain.run(&world),
+        EngineCommand::Shrink(shrink) => shrink.run(&world),
+        EngineCommand::Determinism(determinism) => determinism.run(&world),
+        EngineCommand::Traces(traces) => traces.run(&world),
+        EngineCommand::Steps(steps) => steps.run(&world),
+        EngineCommand::Bugs(bugs) => bugs.run(&world),
     };
-    exit(world.program(), done)
+    exit(world.program(), result)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    CommandStatus as Ended, MutantsCommand as Bugs, PlanSource as Source, ShrinkOptions as Shrinking,
+    UsageError as Misasked, read_text as text_of,
+};

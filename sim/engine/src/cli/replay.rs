@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use clap::Args;
 
-use super::Ended;
-use super::source::Selection;
+use super::CommandStatus;
+use super::source::PlanSelection;
 use crate::debugger;
-use crate::fleet::{Outcome, quietly, run_one, run_plan};
 use crate::history::History;
 use crate::report::out;
 use crate::report::timeline::{Detail, timeline};
+use crate::seed_runner::{Outcome, quietly, run_one, run_plan};
 use crate::world::{Counts, Plan, RunMode, Verdict, World};
 
 /// The plan to run again, and how to report the run.
@@ -35,7 +35,7 @@ pub struct Replay {
 #[derive(Args)]
 pub struct Timeline {
     #[command(flatten)]
-    plan: Selection,
+    plan: PlanSelection,
     /// Omits rejected messages and steps that had no effect.
     #[arg(long, conflicts_with = "all")]
     brief: bool,
@@ -46,16 +46,16 @@ pub struct Timeline {
 
 impl Replay {
     /// Runs the plan in this world, and reports the run.
-    pub fn run(&self, world: &impl World) -> Result<Ended> {
+    pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         if self.json {
             return self.print_outcome(world);
         }
         self.which.plan.check_output("--html", self.html.as_deref())?;
         let plan = self.which.plan.read(world)?;
         let run = world.inspect(&plan, None);
-        let (verdict, told) = (&run.verdict, &run.story);
+        let (verdict, story) = (&run.verdict, &run.story);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
-        let line = self.which.plan.line(world);
+        let line = self.which.plan.replay_command(world);
         if let Some(file) = &self.html {
             let page = debugger::page(world, &plan, &run, &line);
             std::fs::write(file, page).with_context(|| file.display().to_string())?;
@@ -64,9 +64,9 @@ impl Replay {
         if let Some(failure) = verdict.failure.clone() {
             writeln!(out, "FAILED: {}\n", failure.in_names(history).sentence(plan.nodes()))?;
         }
-        if !told.is_empty() {
+        if !story.is_empty() {
             writeln!(out, "Events that led to the failure")?;
-            told.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
+            story.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
             writeln!(out)?;
         }
         writeln!(out, "{line}\n\n{}\n{}", plan.story().trim_end(), plan.size())?;
@@ -74,12 +74,12 @@ impl Replay {
         if !self.story {
             write!(out, "\n{}", timeline(history, self.which.detail()))?;
         }
-        conclude(&mut out, &plan, verdict, history)
+        print_verdict(&mut out, &plan, verdict, history)
     }
 
     /// Runs the plan exactly as `fuzz` does, where a panic is a failure too, and prints the outcome as JSON.
-    fn print_outcome(&self, world: &impl World) -> Result<Ended> {
-        let run = match self.which.plan.generated() {
+    fn print_outcome(&self, world: &impl World) -> Result<CommandStatus> {
+        let run = match self.which.plan.generating_seed() {
             Some(seed) => quietly(|| run_one(world, seed)),
             None => {
                 let plan = self.which.plan.read(world)?;
@@ -88,12 +88,17 @@ impl Replay {
         };
         let outcome = Outcome::of(&run);
         writeln!(out(), "{}", serde_json::to_string(&outcome)?)?;
-        Ok(if outcome.pass { Ended::Well } else { Ended::Badly })
+        Ok(if outcome.pass { CommandStatus::Well } else { CommandStatus::Badly })
     }
 }
 
 /// Prints the verdict. It is the last line, so that `tail -1` finds it.
-fn conclude(out: &mut impl Write, plan: &impl Plan, verdict: &Verdict, history: &History) -> Result<Ended> {
+fn print_verdict(
+    out: &mut impl Write,
+    plan: &impl Plan,
+    verdict: &Verdict,
+    history: &History,
+) -> Result<CommandStatus> {
     let hash: String = verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
     let Counts { calls, faults, delivered, events, .. } = verdict.counts;
     let [calls, faults, frames, events] =
@@ -102,13 +107,13 @@ fn conclude(out: &mut impl Write, plan: &impl Plan, verdict: &Verdict, history: 
     writeln!(out, "\n{calls}, {faults}, {frames} delivered, {events}\ntrace {hash}")?;
     if let Some(failure) = verdict.failure.clone() {
         writeln!(out, "FAIL {}", failure.in_names(history).sentence(plan.nodes()))?;
-        return Ok(Ended::Badly);
+        return Ok(CommandStatus::Badly);
     }
     match verdict.converged_ms {
         Some(after_ms) => writeln!(out, "PASS, converged {after_ms} ms after the heal")?,
         None => writeln!(out, "PASS")?,
     }
-    Ok(Ended::Well)
+    Ok(CommandStatus::Well)
 }
 
 impl Timeline {
@@ -121,11 +126,11 @@ impl Timeline {
     }
 
     /// Runs the plan in this world, and prints its timeline.
-    pub fn run(&self, world: &impl World) -> Result<Ended> {
+    pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let verdict = world.run(&self.plan.read(world)?, RunMode::WithHistory);
         if let Some(history) = &verdict.history {
             write!(out(), "{}", timeline(history, self.detail()))?;
         }
-        Ok(if verdict.failure.is_none() { Ended::Well } else { Ended::Badly })
+        Ok(if verdict.failure.is_none() { CommandStatus::Well } else { CommandStatus::Badly })
     }
 }

@@ -14,16 +14,16 @@ use anyhow::{Context as _, Result};
 use clap::{Args, value_parser};
 use serde::Serialize;
 
-use super::fuzz::jobs;
-use super::shrink::{Shrinking, budget};
-use super::{Ended, Misasked, NotReproduced, text_of};
-use crate::chance::KeyedRng;
+use super::fuzz::parse_jobs;
+use super::shrink::{ShrinkOptions, parse_budget};
+use super::{CommandStatus, NotReproduced, UsageError, read_text};
 use crate::failure::sentence;
-use crate::fleet::{Confirmation, Interrupt, Run, Scenario, confirm_file, quietly, replay_file, run_plan};
-use crate::hunt::spent;
-use crate::report::{out, remark};
+use crate::mutant_search::thread_cpu_time;
+use crate::report::{out, print_note};
+use crate::rng::KeyedRng;
 use crate::search::Explorer;
-use crate::shrink::{Bound, shrink};
+use crate::seed_runner::{Confirmation, Interrupt, Run, Scenario, confirm_file, quietly, replay_file, run_plan};
+use crate::shrink::{ShrinkLimits, shrink};
 use crate::span::Span;
 use crate::world::{Plan, Verdict, World};
 
@@ -42,10 +42,10 @@ pub struct Search {
     #[arg(long, value_name = "SEED", default_value_t = 0)]
     from: u64,
     /// The number of threads, each with its own search. Defaults to the number of CPU cores.
-    #[arg(long, value_name = "N", value_parser = jobs)]
+    #[arg(long, value_name = "N", value_parser = parse_jobs)]
     jobs: Option<NonZeroUsize>,
     /// Starts no new runs after this much time, such as 60s or 10m. Defaults to 60s unless --runs is given.
-    #[arg(long, value_parser = budget)]
+    #[arg(long, value_parser = parse_budget)]
     budget: Option<Span>,
     /// Starts no new runs after this many.
     #[arg(long, value_name = "MAX", value_parser = value_parser!(u64).range(1..))]
@@ -57,7 +57,7 @@ pub struct Search {
     #[arg(long, value_name = "DIR", default_value = "target/search")]
     keep: PathBuf,
     #[command(flatten)]
-    shrink: Shrinking,
+    shrink: ShrinkOptions,
     /// Prints the results as JSON lines.
     #[arg(long)]
     json: bool,
@@ -67,13 +67,13 @@ pub struct Search {
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 enum Line<'a> {
-    Found(&'a Found),
+    Found(&'a Finding),
     Searched { world: &'a str, from: u64, runs: u64, failed_runs: u64, points: u64, cpu_ms: u64, interrupted: bool },
 }
 
 /// A failure and its file.
 #[derive(Serialize)]
-struct Found {
+struct Finding {
     check: &'static str,
     at_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -93,7 +93,7 @@ struct Found {
 }
 
 /// What the threads of a search share.
-struct Shared<'a, W> {
+struct SearchState<'a, W> {
     options: &'a Search,
     world: &'a W,
     /// The text of the scenario. Plans cannot be shared between threads.
@@ -114,25 +114,25 @@ struct Shared<'a, W> {
 
 impl Search {
     /// Searches in this world. It starts no process, so any program or test can call it.
-    pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
+    pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
         self.search(world, false)
     }
 
     /// Searches in this world, and replays the file of each failure in a fresh process. The running program must offer
     /// `replay`, as for [`Fuzz::run_and_confirm`](super::Fuzz::run_and_confirm).
-    pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<Ended> {
+    pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<CommandStatus> {
         self.search(world, true)
     }
 
-    fn search<W: World>(&self, world: &W, confirms: bool) -> Result<Ended> {
+    fn search<W: World>(&self, world: &W, confirms: bool) -> Result<CommandStatus> {
         let read = |file: &PathBuf| {
-            let text = text_of(file)?;
-            Scenario::new(world, file, text.clone()).map(|_| text).map_err(Misasked)
+            let text = read_text(file)?;
+            Scenario::new(world, file, text.clone()).map(|_| text).map_err(UsageError)
         };
         let scenario = self.scenario.as_ref().map(read).transpose()?;
-        fs::create_dir_all(&self.keep).map_err(|error| Misasked(format!("{}: {error}", self.keep.display())))?;
+        fs::create_dir_all(&self.keep).map_err(|error| UsageError(format!("{}: {error}", self.keep.display())))?;
         let budget = self.budget.map(|Span(budget)| budget).or(self.runs.is_none().then_some(DEFAULT_BUDGET));
-        let shared = Shared {
+        let shared = SearchState {
             options: self,
             world,
             scenario,
@@ -149,14 +149,14 @@ impl Search {
         let found = quietly(|| shared.run_jobs())?;
         shared.print_totals()?;
         match found.iter().filter(|found| found.reproduced == Some(false)).count() {
-            0 if !found.is_empty() => Ok(Ended::Badly),
-            0 if shared.interrupt.came() => Ok(Ended::Interrupted),
-            0 => Ok(Ended::Well),
+            0 if !found.is_empty() => Ok(CommandStatus::Badly),
+            0 if shared.interrupt.is_set() => Ok(CommandStatus::Interrupted),
+            0 => Ok(CommandStatus::Well),
             count => Err(NotReproduced(count).into()),
         }
     }
 
-    fn print(&self, found: &Found) -> Result<()> {
+    fn print(&self, found: &Finding) -> Result<()> {
         if self.json {
             writeln!(out(), "{}", serde_json::to_string(&Line::Found(found))?)?;
         } else {
@@ -166,14 +166,14 @@ impl Search {
                 writeln!(out(), "  SIMULATOR BUG: this failure does not reproduce in a fresh process: {how}")?;
             }
         }
-        found.remarks.iter().for_each(|line| remark(&format!("  {line}")));
+        found.remarks.iter().for_each(|line| print_note(&format!("  {line}")));
         Ok(())
     }
 }
 
-impl<W: World> Shared<'_, W> {
+impl<W: World> SearchState<'_, W> {
     /// Runs the threads, and prints each failure as soon as it is saved.
-    fn run_jobs(&self) -> Result<Vec<Found>> {
+    fn run_jobs(&self) -> Result<Vec<Finding>> {
         let jobs = self.options.jobs.or(thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
         thread::scope(|scope| {
             let (sender, results) = mpsc::channel();
@@ -189,14 +189,14 @@ impl<W: World> Shared<'_, W> {
                         let printed = found.and_then(|found| self.options.print(&found).map(|()| found));
                         all.push(printed.inspect_err(|_| self.stop.store(true, Relaxed))?);
                     }
-                    Err(RecvTimeoutError::Timeout) => remark(&self.totals()),
+                    Err(RecvTimeoutError::Timeout) => print_note(&self.totals()),
                     Err(RecvTimeoutError::Disconnected) => return Ok(all),
                 }
             }
         })
     }
 
-    fn work(&self, job: u64, results: &Sender<Result<Found>>) {
+    fn work(&self, job: u64, results: &Sender<Result<Finding>>) {
         let from = self.options.from;
         let start = if job == 0 { from } else { KeyedRng::of(from, job).word() };
         let mut explorer = match self.scenario.as_ref().and_then(|text| W::Plan::read("", text).ok()) {
@@ -204,9 +204,9 @@ impl<W: World> Shared<'_, W> {
             None => Explorer::new(self.world, start),
         };
         while self.claim_run() {
-            let (before, begun) = (spent(), Instant::now());
+            let (before, begun) = (thread_cpu_time(), Instant::now());
             let (plan, verdict) = explorer.run_next();
-            self.cpu_us.fetch_add(spent().saturating_sub(before).as_micros() as u64, Relaxed);
+            self.cpu_us.fetch_add(thread_cpu_time().saturating_sub(before).as_micros() as u64, Relaxed);
             self.points.fetch_max(explorer.points(), Relaxed);
             if let Some(check) = verdict.failure.as_ref().map(|failure| failure.check)
                 && self.claim_failure(check)
@@ -221,7 +221,7 @@ impl<W: World> Shared<'_, W> {
     fn claim_run(&self) -> bool {
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         let next = |runs: u64| (runs < self.options.runs.unwrap_or(u64::MAX)).then_some(runs + 1);
-        !(is_late || self.stop.load(Relaxed) || self.interrupt.came())
+        !(is_late || self.stop.load(Relaxed) || self.interrupt.is_set())
             && self.runs.fetch_update(Relaxed, Relaxed, next).is_ok()
     }
 
@@ -236,7 +236,7 @@ impl<W: World> Shared<'_, W> {
 
     /// Saves the plan of a failed run that took `elapsed`. The plan is written before it is shrunk, so that a second
     /// Ctrl-C does not lose it. A failure that does not reproduce is not shrunk.
-    fn save(&self, check: &'static str, plan: W::Plan, verdict: Verdict, elapsed: Duration) -> Result<Found> {
+    fn save(&self, check: &'static str, plan: W::Plan, verdict: Verdict, elapsed: Duration) -> Result<Finding> {
         let file =
             self.options.keep.join(format!("{check}-{:.8}.toml", blake3::hash(plan.text().as_bytes()).to_hex()));
         let mut run = Run { seed: 0, node: None, verdict };
@@ -266,7 +266,7 @@ impl<W: World> Shared<'_, W> {
             None => (None, None),
         };
         let failure = run.verdict.failure.context("the run has failed")?;
-        Ok(Found {
+        Ok(Finding {
             check: failure.check,
             at_ms: failure.at_ms,
             node: run.node,
@@ -293,7 +293,7 @@ impl<W: World> Shared<'_, W> {
     }
 
     fn print_totals(&self) -> Result<()> {
-        let interrupted = self.interrupt.came();
+        let interrupted = self.interrupt.is_set();
         if !self.options.json {
             let suffix = if interrupted { " (interrupted)" } else { "" };
             return Ok(writeln!(out(), "{} mode: {}{suffix}", self.world.mode_name(), self.totals())?);
@@ -312,6 +312,10 @@ impl<W: World> Shared<'_, W> {
 }
 
 /// Shrinks a plan. `None` if it does not fail again, or if the simulation panics.
-fn shrink_safely<W: World>(world: &W, plan: &W::Plan, bound: Bound) -> Option<crate::shrink::Shrunk<W::Plan>> {
+fn shrink_safely<W: World>(
+    world: &W,
+    plan: &W::Plan,
+    bound: ShrinkLimits,
+) -> Option<crate::shrink::ShrinkResult<W::Plan>> {
     std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| shrink(world, plan, bound))).ok().flatten()
 }

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Args;
 
-use super::source::{HOLDS, Selection};
-use super::{Ended, Misasked};
-use crate::fleet::quietly;
-use crate::report::{out, remark};
-use crate::shrink::{Bound, Shrunk, replayable_text, shrink};
+use super::source::{NO_FAILURE, PlanSelection};
+use super::{CommandStatus, UsageError};
+use crate::report::{out, print_note};
+use crate::seed_runner::quietly;
+use crate::shrink::{ShrinkLimits, ShrinkResult, replayable_text, shrink};
 use crate::span::Span;
 use crate::world::{Plan, RunMode, World};
 
@@ -18,67 +18,67 @@ use crate::world::{Plan, RunMode, World};
 #[derive(Args)]
 pub struct Shrink {
     #[command(flatten)]
-    plan: Selection,
+    plan: PlanSelection,
     /// Writes the shrunk plan to this file instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
-    shrinking: Shrinking,
+    shrinking: ShrinkOptions,
 }
 
 /// How long one shrinking may take.
 #[derive(Args)]
-pub struct Shrinking {
+pub struct ShrinkOptions {
     /// The maximum number of runs for shrinking one plan. The default depends on the mode: 800 if runs take
     /// milliseconds, 200 if they take seconds.
     #[arg(long, value_name = "N")]
     shrink_runs: Option<usize>,
     /// The time limit for shrinking one plan, such as 30s or 10m. The default depends on the mode: 60s or 120s.
-    #[arg(long, value_name = "TIME", value_parser = budget)]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     shrink_budget: Option<Span>,
 }
 
-impl Shrinking {
+impl ShrinkOptions {
     /// The limits for shrinking: those from the command line, or else the world's defaults.
-    pub fn bound(&self, world: &impl World) -> Bound {
-        let Bound { runs, time } = world.bound();
+    pub fn bound(&self, world: &impl World) -> ShrinkLimits {
+        let ShrinkLimits { runs, time } = world.bound();
         let time = self.shrink_budget.map_or(time, |Span(time)| time);
-        Bound { runs: self.shrink_runs.unwrap_or(runs), time }
+        ShrinkLimits { runs: self.shrink_runs.unwrap_or(runs), time }
     }
 }
 
 /// Reads a time limit.
-pub(super) fn budget(text: &str) -> Result<Span, String> {
+pub(super) fn parse_budget(text: &str) -> Result<Span, String> {
     Span::parse(text)
         .ok_or_else(|| "expected a whole number followed by ms, s, m, h or d, such as 60s (at most 400d)".into())
 }
 
 impl Shrink {
     /// Shrinks the plan in this world.
-    pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
+    pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
         let plan = self.plan.read(world)?;
-        replayable_text(&plan).map_err(Misasked)?;
+        replayable_text(&plan).map_err(UsageError)?;
         let written = quietly(|| {
             let shrunk = shrink(world, &plan, self.shrinking.bound(world))?;
             let text = shrunk.plan.text();
-            Some((tell(world, &plan, &shrunk, &text), text))
+            Some((summarize(world, &plan, &shrunk, &text), text))
         });
-        let Some((told, text)) = written else {
-            writeln!(out(), "{HOLDS}")?;
-            return Ok(Ended::Well);
+        let Some((summary, text)) = written else {
+            writeln!(out(), "{NO_FAILURE}")?;
+            return Ok(CommandStatus::Well);
         };
-        remark(&told);
+        print_note(&summary);
         match &self.out {
             Some(file) => std::fs::write(file, text)?,
             None => write!(out(), "{text}")?,
         }
-        Ok(Ended::Badly)
+        Ok(CommandStatus::Badly)
     }
 }
 
-/// Prints how much smaller the plan became, and how it fails. The plan is read back from its text and runs once more,
-/// so that the failure names the lines of the new file.
-fn tell<W: World>(world: &W, plan: &W::Plan, shrunk: &Shrunk<W::Plan>, text: &str) -> String {
+/// Describes how much smaller the plan became, and how it fails. The plan is parsed from its text and run again, so
+/// that the failure refers to the lines of the new file.
+fn summarize<W: World>(world: &W, plan: &W::Plan, shrunk: &ShrinkResult<W::Plan>, text: &str) -> String {
     let (from, to) = (plan.acts(), shrunk.plan.acts());
     let smaller = match &shrunk.limit {
         None if to == from => format!("found no smaller plan with the same failure in {} runs", shrunk.runs),

@@ -12,7 +12,7 @@ use crate::world::{Bug, Inspection, Reseed, RunMode, Verdict, World};
 pub struct Cluster<S>(Simulation<S>);
 
 impl<S> Cluster<S> {
-    /// Creates the simulated world for this system, without a planted bug.
+    /// Creates the simulated world for this system, with no mutant enabled.
     pub fn new(system: S) -> Cluster<S> {
         Cluster(Simulation { rules: Rules::Basic, ..Simulation::new(system) })
     }
@@ -42,7 +42,7 @@ impl<S: System> World for Cluster<S> {
     }
 
     fn draw(&self, seed: u64) -> Self::Plan {
-        Script::draw(seed, |chance| self.0.system.draw(chance))
+        Script::generate(seed, |chance| self.0.system.draw(chance))
     }
 
     fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {

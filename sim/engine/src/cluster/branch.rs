@@ -1,6 +1,6 @@
 //! Derives a new plan from a run that guided search kept. The run stays the same up to the branching time.
 
-use super::mix::{DrawCall, pick, quick_restart};
+use super::mix::{CallGenerator, pick, quick_restart};
 use super::{Action, FaultMix, Schedule, Scheduled, Trigger};
 use crate::search::Branch;
 use crate::span::Span;
@@ -13,7 +13,7 @@ const WINDOW_MS: u64 = 2048;
 pub(super) fn branch<C: Clone>(
     from: &Branch<'_, Schedule<C>>,
     mix: &FaultMix,
-    call: DrawCall<'_, C>,
+    call: CallGenerator<'_, C>,
 ) -> Option<Schedule<C>> {
     let (mut plan, rng) = (from.plan.clone(), from.rng);
     let heal_ms = plan.heal_ms();

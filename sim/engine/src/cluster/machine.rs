@@ -6,8 +6,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::chance::KeyedRng;
 use crate::history::Fields;
+use crate::rng::KeyedRng;
 
 /// A state machine under test. It only returns effects: time comes from its arguments, and random numbers from
 /// [`System::seeded`](super::System::seeded).

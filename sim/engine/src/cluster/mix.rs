@@ -4,9 +4,9 @@ use std::ops::RangeInclusive;
 
 use super::schedule::{MAX_DRIFT_PPM, MAX_NODES};
 use super::{Action, Conditions, Schedule, Scheduled, Trigger};
-use crate::chance::KeyedRng;
 use crate::faults::random_split;
-use crate::span::{Shift, Span};
+use crate::rng::KeyedRng;
+use crate::span::{ClockShift, Span};
 
 /// The plans that seeds generate.
 ///
@@ -61,7 +61,7 @@ pub struct FaultMix {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum StepKind {
     Call,
     Crash,
     CrashAfter,
@@ -80,7 +80,7 @@ pub(super) enum Kind {
 }
 
 /// Generates a client's request.
-pub(super) type DrawCall<'a, C> = &'a dyn Fn(KeyedRng) -> C;
+pub(super) type CallGenerator<'a, C> = &'a dyn Fn(KeyedRng) -> C;
 
 /// The limit of [`FaultMix::steps`].
 const MAX_STEPS: u64 = 100_000;
@@ -149,37 +149,37 @@ impl FaultMix {
     pub(super) fn apply_limits(&mut self) {
         let Conditions { latency, commit, slow_by, .. } = &mut self.conditions;
         for span in [&mut self.duration, &mut self.fault_length, &mut self.clock_offset, latency, commit, slow_by] {
-            *span = span.limited();
+            *span = span.clamp_to_max();
         }
         self.nodes = MAX_NODES.min(*self.nodes.start())..=MAX_NODES.min(*self.nodes.end());
         self.steps = self.steps.min(MAX_STEPS);
     }
 
     /// The kinds of step that a cluster of this size can have, with their weights.
-    pub(super) fn weights(&self, nodes: usize) -> Vec<(Kind, u32)> {
+    pub(super) fn weights(&self, nodes: usize) -> Vec<(StepKind, u32)> {
         let between_nodes = u32::from(nodes > 1);
         let all = [
-            (Kind::Call, self.call),
-            (Kind::Crash, self.crash),
-            (Kind::CrashAfter, self.crash_after),
-            (Kind::Pause, self.pause),
-            (Kind::Isolate, self.isolate * between_nodes),
-            (Kind::Partition, self.partition * between_nodes),
-            (Kind::OneWay, self.one_way * between_nodes),
-            (Kind::Clock, self.clock),
-            (Kind::Drift, self.drift),
-            (Kind::FreezeClock, self.freeze_clock),
-            (Kind::SlowDisk, self.slow_disk),
-            (Kind::FailWrites, self.fail_writes),
-            (Kind::LoseDisk, self.lose_disk),
-            (Kind::BackUp, self.restore),
-            (Kind::Restore, self.restore),
+            (StepKind::Call, self.call),
+            (StepKind::Crash, self.crash),
+            (StepKind::CrashAfter, self.crash_after),
+            (StepKind::Pause, self.pause),
+            (StepKind::Isolate, self.isolate * between_nodes),
+            (StepKind::Partition, self.partition * between_nodes),
+            (StepKind::OneWay, self.one_way * between_nodes),
+            (StepKind::Clock, self.clock),
+            (StepKind::Drift, self.drift),
+            (StepKind::FreezeClock, self.freeze_clock),
+            (StepKind::SlowDisk, self.slow_disk),
+            (StepKind::FailWrites, self.fail_writes),
+            (StepKind::LoseDisk, self.lose_disk),
+            (StepKind::BackUp, self.restore),
+            (StepKind::Restore, self.restore),
         ];
         all.into_iter().filter(|(_, weight)| *weight > 0).collect()
     }
 
     /// Generates the plan of a seed.
-    pub(super) fn plan<C>(&self, seed: u64, call: DrawCall<'_, C>) -> Schedule<C> {
+    pub(super) fn plan<C>(&self, seed: u64, call: CallGenerator<'_, C>) -> Schedule<C> {
         let rng = KeyedRng::of(seed, 3);
         let count = rng.at(0).between(*self.nodes.start() as u64, *self.nodes.end() as u64) as usize;
         let nodes: Vec<String> = (1..=count.clamp(1, MAX_NODES)).map(|number| format!("n{number}")).collect();
@@ -187,8 +187,8 @@ impl FaultMix {
         let until_ms = (self.duration.ms() >> rng.at(1).below(3)).max(1);
         let mut kinds = self.weights(nodes.len());
         kinds.retain(|(kind, _)| {
-            let key = if *kind == Kind::BackUp { Kind::Restore } else { *kind };
-            key == Kind::Call || rng.at(2).at(key as u64).permille(500)
+            let key = if *kind == StepKind::BackUp { StepKind::Restore } else { *kind };
+            key == StepKind::Call || rng.at(2).at(key as u64).permille(500)
         });
         let step = |number: u64| {
             let rng = rng.at(3).at(number);
@@ -202,12 +202,12 @@ impl FaultMix {
             seed: seed & (u64::MAX >> 1),
             nodes,
             until: Span::of_ms(until_ms),
-            conditions: self.draw_conditions(rng.at(5)),
+            conditions: self.generate_conditions(rng.at(5)),
             steps,
         }
     }
 
-    fn draw_conditions(&self, rng: KeyedRng) -> Conditions {
+    fn generate_conditions(&self, rng: KeyedRng) -> Conditions {
         let max = self.conditions;
         let span = |key: u64, max: Span| Span::of_ms(rng.at(key).between(1, max.ms()));
         let rate = |key: u64, max: u64| match rng.at(key).permille(500) {
@@ -228,37 +228,39 @@ impl FaultMix {
     /// Generates one step of this kind.
     pub(super) fn step<C>(
         &self,
-        kind: Kind,
+        kind: StepKind,
         at_ms: u64,
         nodes: &[String],
         rng: KeyedRng,
-        call: DrawCall<'_, C>,
+        call: CallGenerator<'_, C>,
     ) -> Scheduled<C> {
         let lasts = Span::of_ms(rng.at(0).between(1, self.fault_length.ms() >> rng.at(1).below(3).pow(2)));
         let action = match kind {
-            Kind::Call => Action::Call(call(rng.at(2))),
-            Kind::Crash => Action::Crash(lasts),
-            Kind::CrashAfter => {
+            StepKind::Call => Action::Call(call(rng.at(2))),
+            StepKind::Crash => Action::Crash(lasts),
+            StepKind::CrashAfter => {
                 let triggers = [Trigger::Write, Trigger::Written, Trigger::Written, Trigger::Send, Trigger::Response];
                 let next = triggers[rng.at(2).below(triggers.len() as u64) as usize];
                 Action::CrashAfter { next, lasts: quick_restart(rng) }
             }
-            Kind::Pause => Action::Pause(lasts),
-            Kind::Isolate => Action::Isolate(lasts),
-            Kind::Partition => Action::Partition { groups: sides(nodes, rng.at(2)).into(), lasts },
-            Kind::OneWay => {
+            StepKind::Pause => Action::Pause(lasts),
+            StepKind::Isolate => Action::Isolate(lasts),
+            StepKind::Partition => Action::Partition { groups: sides(nodes, rng.at(2)).into(), lasts },
+            StepKind::OneWay => {
                 let [from, to] = sides(nodes, rng.at(2));
                 Action::OneWay { from, to, lasts }
             }
             // Clocks start at 0, and cannot show an earlier time.
-            Kind::Clock => Action::Clock(Shift(rng.at(2).around(self.clock_offset.ms()).max(-(at_ms as i64)))),
-            Kind::Drift => Action::Drift(rng.at(2).around(self.clock_drift_ppm.min(MAX_DRIFT_PPM as u64))),
-            Kind::FreezeClock => Action::FreezeClock(lasts),
-            Kind::SlowDisk => Action::SlowDisk { by: Span::of_ms(rng.at(2).between(1, lasts.ms())), lasts },
-            Kind::FailWrites => Action::FailWrites(lasts),
-            Kind::LoseDisk => Action::LoseDisk(lasts),
-            Kind::BackUp => Action::BackUp,
-            Kind::Restore => Action::Restore(lasts),
+            StepKind::Clock => {
+                Action::Clock(ClockShift(rng.at(2).around(self.clock_offset.ms()).max(-(at_ms as i64))))
+            }
+            StepKind::Drift => Action::Drift(rng.at(2).around(self.clock_drift_ppm.min(MAX_DRIFT_PPM as u64))),
+            StepKind::FreezeClock => Action::FreezeClock(lasts),
+            StepKind::SlowDisk => Action::SlowDisk { by: Span::of_ms(rng.at(2).between(1, lasts.ms())), lasts },
+            StepKind::FailWrites => Action::FailWrites(lasts),
+            StepKind::LoseDisk => Action::LoseDisk(lasts),
+            StepKind::BackUp => Action::BackUp,
+            StepKind::Restore => Action::Restore(lasts),
         };
         let node = &nodes[rng.at(3).below(nodes.len() as u64) as usize];
         Scheduled::new(Span::of_ms(at_ms), (!action.is_between_nodes()).then_some(node), action)
@@ -271,7 +273,7 @@ pub(super) fn quick_restart(rng: KeyedRng) -> Span {
 }
 
 /// Picks a kind by weight. `None` if there is none.
-pub(super) fn pick(kinds: &[(Kind, u32)], rng: KeyedRng) -> Option<Kind> {
+pub(super) fn pick(kinds: &[(StepKind, u32)], rng: KeyedRng) -> Option<StepKind> {
     let mut left = rng.below(kinds.iter().map(|(_, weight)| u64::from(*weight)).sum());
     for (kind, weight) in kinds {
         match left.checked_sub(u64::from(*weight)) {

@@ -18,7 +18,11 @@ pub use basic::Cluster;
 pub use check::{Check, Nodes, Request};
 pub use machine::{Effect, Event, Machine};
 pub use mix::FaultMix;
-pub use plan::{Act, Deed, Script, Weather};
+pub use plan::{FaultProfile, Script, ScriptAction, ScriptStep};
 pub use schedule::{Action, Conditions, Schedule, Scheduled, Trigger};
 pub use simulation::{Liveness, Simulation};
 pub use system::{CallOf, DiskOf, System};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{FaultProfile as Weather, ScriptAction as Deed, ScriptStep as Act};

@@ -77,7 +77,7 @@ impl<S> Simulation<S> {
     pub fn with_liveness(mut self, configure: impl FnOnce(&mut Liveness)) -> Simulation<S> {
         configure(&mut self.liveness);
         let Liveness { deadline, retry, stable_for, .. } = &mut self.liveness;
-        [deadline, retry, stable_for].into_iter().for_each(|span| *span = span.limited());
+        [deadline, retry, stable_for].into_iter().for_each(|span| *span = span.clamp_to_max());
         self
     }
 

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use super::run::{Handled, Log, Outage, shortened};
+use super::run::{HandledEvent, Log, Outage, shortened};
 use super::{Action, Schedule};
 use crate::failure::Failure;
-use crate::history::{History, Kind, MOST, Place};
+use crate::history::{History, HistoryEvent, Index, MAX_ENTRIES};
+use crate::report::describe;
 use crate::report::story::Sentence;
-use crate::report::words;
 use crate::span::Span;
 use crate::world::Verdict;
 
@@ -32,7 +32,7 @@ struct Story<'a> {
     log: &'a Log,
     /// The sentences by their position: the number of entries before them, and then the index of the event. An entry
     /// follows the events at its position.
-    sentences: BTreeMap<(Place, usize), Sentence>,
+    sentences: BTreeMap<(Index, usize), Sentence>,
 }
 
 /// The events that led to the failure of a run. `rerun` returns the failure of another plan.
@@ -46,11 +46,11 @@ pub(super) fn story<C: Clone>(
     let mut story = Story { history, log, sentences: BTreeMap::new() };
     let faults = necessary_faults(plan, log, failure, &rerun);
     faults.iter().for_each(|step| story.fault(*step, matches!(plan.steps[*step].action, Action::CrashAfter { .. })));
-    let nodes = concerned(history, failure);
+    let nodes = affected_nodes(history, failure);
     match failure.check {
         "liveness" | "agreement" => story.stall(failure, &nodes),
         // The last recorded changes are not those that led to the failure.
-        _ if log.handled.len() == MOST => {}
+        _ if log.handled.len() == MAX_ENTRIES => {}
         _ => nodes.iter().for_each(|node| story.trace(*node, failure)),
     }
     match failure.check {
@@ -64,12 +64,12 @@ pub(super) fn story<C: Clone>(
     if faults.is_empty() && rerun(&calm).is_some_and(|other| other.check == failure.check) {
         sentences.insert(0, sentence(0, "The run also fails without any fault.", Vec::new()));
     }
-    if history.left_out > 0 || log.handled.len() == MOST {
+    if history.left_out > 0 || log.handled.len() == MAX_ENTRIES {
         let text = "This explanation is incomplete, because the run is too long to record. Shrink the plan first.";
         sentences.push(sentence(failure.at_ms, text, Vec::new()));
     }
     let node = failure.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
-    let entry = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Failed { .. }));
+    let entry = history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Failed { .. }));
     let text = format!("{node}FAILS {}: {}", failure.check, failure.what);
     sentences.push(sentence(failure.at_ms, &text, entry.into_iter().collect()));
     sentences
@@ -83,11 +83,11 @@ fn necessary_faults<C: Clone>(
     rerun: &impl Fn(&Schedule<C>) -> Option<Failure>,
 ) -> Vec<usize> {
     // A triggered crash takes effect later than its step, or never.
-    let position = |(step, entry): (&usize, &Place)| match plan.steps[*step].action {
+    let position = |(step, entry): (&usize, &Index)| match plan.steps[*step].action {
         Action::CrashAfter { .. } => Some((*outages(log, *step).next()?.entries.first()?, *step)),
         ref action => action.is_fault().then_some((*entry, *step)),
     };
-    let mut faults: Vec<(Place, usize)> = log.steps.iter().filter_map(position).collect();
+    let mut faults: Vec<(Index, usize)> = log.steps.iter().filter_map(position).collect();
     faults.sort_unstable();
     let is_necessary = |step: &usize| {
         let mut without = Schedule { until: Span::of_ms(plan.heal_ms()), ..plan.clone() };
@@ -102,14 +102,14 @@ fn outages(log: &Log, step: usize) -> impl Iterator<Item = &Outage> {
 }
 
 /// The node at which the run failed, and the nodes that the failure's text names.
-fn concerned(history: &History, failure: &Failure) -> Vec<usize> {
+fn affected_nodes(history: &History, failure: &Failure) -> Vec<usize> {
     let words: Vec<&str> = failure.what.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_').collect();
     let is_named = |node: &usize| failure.node != Some(*node) && words.contains(&history.node(*node));
     failure.node.into_iter().chain((0..history.nodes.len()).filter(is_named)).take(MAX_NODES).collect()
 }
 
-fn sentence(at_ms: u64, text: &str, entries: Vec<Place>) -> Sentence {
-    Sentence { text: format!("{}  {text}", words::seconds(at_ms)), entries, messages: Vec::new() }
+fn sentence(at_ms: u64, text: &str, entries: Vec<Index>) -> Sentence {
+    Sentence { text: format!("{}  {text}", describe::seconds(at_ms)), entries, messages: Vec::new() }
 }
 
 impl Story<'_> {
@@ -128,14 +128,14 @@ impl Story<'_> {
     /// Adds a crash, with what the node did before it, what it lost, and what it did next.
     fn outage(&mut self, outage: &Outage, remark: &str) {
         let (before, after) = self.log.handled.split_at(outage.handled);
-        let is_change = |handled: &Handled| handled.node == outage.node && handled.changes.is_some();
+        let is_change = |handled: &HandledEvent| handled.node == outage.node && handled.changes.is_some();
         let (last_change, next_change) = (before.iter().rposition(is_change), after.iter().position(is_change));
         let last = before.iter().rposition(|handled| handled.node == outage.node);
         for index in [last_change, last, next_change.map(|index| before.len() + index)].into_iter().flatten() {
             self.event(index);
         }
         for place in &outage.entries {
-            let is_crash = self.history.entries.get(*place).is_some_and(|entry| entry.kind == Kind::Down);
+            let is_crash = self.history.entries.get(*place).is_some_and(|entry| entry.kind == HistoryEvent::Down);
             self.entry(*place, if is_crash { remark } else { "" });
         }
     }
@@ -143,7 +143,7 @@ impl Story<'_> {
     /// Adds the chain of events that led to a node's last change, and the event at which the run failed.
     fn trace(&mut self, node: usize, failure: &Failure) {
         let handled = &self.log.handled;
-        let is_failing = |event: &Handled| failure.node == Some(node) && event.at_ms == failure.at_ms;
+        let is_failing = |event: &HandledEvent| failure.node == Some(node) && event.at_ms == failure.at_ms;
         let last_change = handled.iter().rposition(|event| event.node == node && event.changes.is_some());
         let failing = handled.iter().rposition(|event| event.node == node && is_failing(event));
         [last_change, failing].into_iter().flatten().for_each(|index| self.chain(index));
@@ -163,7 +163,7 @@ impl Story<'_> {
     fn restart_before(&mut self, index: usize) {
         let (log, event) = (self.log, &self.log.handled[index]);
         let latest = log.outages.iter().rfind(|outage| outage.node == event.node && outage.handled <= index);
-        let is_change = |other: &Handled| other.node == event.node && other.changes.is_some();
+        let is_change = |other: &HandledEvent| other.node == event.node && other.changes.is_some();
         if let Some(outage) = latest.filter(|outage| !log.handled[outage.handled..index].iter().any(is_change)) {
             self.outage(outage, "");
         }
@@ -179,10 +179,11 @@ impl Story<'_> {
     /// Describes a cluster that makes no progress: its traffic after the heal, and where its nodes stand.
     fn stall(&mut self, failure: &Failure, nodes: &[usize]) {
         let (history, end) = (self.history, self.history.entries.len());
-        let Some(heal) = history.entries.iter().position(|entry| entry.kind == Kind::Heal) else { return };
+        let Some(heal) = history.entries.iter().position(|entry| entry.kind == HistoryEvent::Heal) else { return };
         let later = &history.entries[heal..];
-        let requests = later.iter().filter(|entry| matches!(entry.kind, Kind::Step { asked: true, .. })).count();
-        let responses = later.iter().filter(|entry| matches!(entry.kind, Kind::Answer { .. })).count();
+        let requests =
+            later.iter().filter(|entry| matches!(entry.kind, HistoryEvent::Step { asked: true, .. })).count();
+        let responses = later.iter().filter(|entry| matches!(entry.kind, HistoryEvent::Answer { .. })).count();
         let messages = history.messages.iter().filter(|message| message.sent_after > heal).count();
         let traffic = format!(". After this: {messages} messages, {requests} requests, {responses} responses");
         self.entry(heal, &traffic);
@@ -190,7 +191,7 @@ impl Story<'_> {
             let change = self.log.handled.iter().rposition(|event| event.node == *node && event.changes.is_some());
             change.into_iter().for_each(|index| self.chain(index));
             let changed = self.log.details.states.iter().rfind(|change| change.node == *node);
-            let since = words::seconds(changed.map_or(0, |change| change.at.at_ms));
+            let since = describe::seconds(changed.map_or(0, |change| change.at.at_ms));
             let timers = if self.log.timers[*node] == 0 { " It has no pending timer." } else { "" };
             let fields = self.log.fields[*node].iter();
             let fields: Vec<_> =
@@ -201,10 +202,10 @@ impl Story<'_> {
         }
     }
 
-    fn entry(&mut self, place: Place, remark: &str) {
+    fn entry(&mut self, place: Index, remark: &str) {
         let Some(entry) = self.history.entries.get(place) else { return };
         let node = entry.node.map_or(String::new(), |node| format!("{}: ", self.history.node(node)));
-        let text = format!("{node}{}{remark}.", words::entry(self.history, entry));
+        let text = format!("{node}{}{remark}.", describe::entry(self.history, entry));
         self.sentences.entry((place, usize::MAX)).or_insert_with(|| sentence(entry.at_ms, &text, vec![place]));
     }
 
@@ -225,7 +226,7 @@ impl Story<'_> {
     }
 
     /// The first few messages of an event. A broadcast counts as one.
-    fn sends(&self, handled: &Handled) -> impl Iterator<Item = String> {
+    fn sends(&self, handled: &HandledEvent) -> impl Iterator<Item = String> {
         let mut sends: Vec<(&str, Vec<&str>)> = Vec::new();
         for message in handled.sent.iter().filter_map(|place| self.history.messages.get(*place)) {
             let receiver = self.history.node(message.to);

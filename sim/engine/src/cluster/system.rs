@@ -3,17 +3,17 @@
 use std::any::TypeId;
 
 use super::{Check, Machine};
-use crate::chance::KeyedRng;
+use crate::rng::KeyedRng;
 use crate::world::Bug;
 
-/// A system under test: how its nodes start, what callers ask of them, and what must hold.
+/// A system under test: how its nodes start, which requests clients send, and which invariants apply.
 pub trait System: Clone + Send + Sync {
     /// The machine on each node.
     type Machine: Machine;
 
     /// The program that runs the tests, as people call it in a shell.
     const PROGRAM: &'static str;
-    /// Bugs that can be planted, to see that the checks notice them.
+    /// The mutants that can be enabled to verify that the checks detect them.
     const BUGS: &'static [Bug] = &[];
 
     /// Starts a node with the contents of its disk. `place` is the index of the node, and the number of all nodes. `bug`

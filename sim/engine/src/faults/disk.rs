@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::chance::KeyedRng;
+use crate::rng::KeyedRng;
 
 /// The pending writes of one disk, of type `W`. One commit at a time writes all of them as a group, in order.
 ///

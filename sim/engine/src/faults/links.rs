@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::chance::KeyedRng;
+use crate::rng::KeyedRng;
 
 /// A directed link, as the indices of its sender and its receiver.
 pub type Link = (usize, usize);

@@ -1,6 +1,6 @@
 //! Draws the latency, loss and duplication of one message.
 
-use crate::chance::KeyedRng;
+use crate::rng::KeyedRng;
 
 /// The behavior of a network. The default delivers every message once, without delay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

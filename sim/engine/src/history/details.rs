@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::{MOST, Place, Scribe};
+use super::{HistoryWriter, Index, MAX_ENTRIES};
 
 /// A position in a history. Many events can share a millisecond, so the counts determine the order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,9 +11,9 @@ pub struct Moment {
     /// The true time.
     pub at_ms: u64,
     /// The number of entries in the history at this moment.
-    pub entries: Place,
+    pub entries: Index,
     /// The number of messages in the history at this moment.
-    pub messages: Place,
+    pub messages: Index,
 }
 
 /// A node's state as named values, such as `("term", "4")`.
@@ -54,7 +54,7 @@ pub struct DiskWrite {
     /// A short description of the data.
     pub what: String,
     /// The subjects of the data, if the world sets them: indices into [`History::subjects`](super::History::subjects).
-    pub about: Vec<Place>,
+    pub about: Vec<Index>,
     /// When the node requested the write.
     pub requested: Moment,
     /// When and how the write ended. `None` if it was pending at the end of the run.
@@ -90,7 +90,7 @@ pub struct Operation {
     pub returned: Option<(Moment, Value)>,
 }
 
-impl Scribe {
+impl HistoryWriter {
     /// The present position in the history.
     pub fn moment(&self) -> Moment {
         Moment { at_ms: self.now_ms, entries: self.history.entries.len(), messages: self.history.messages.len() }
@@ -102,7 +102,7 @@ impl Details {
     pub fn set_state(&mut self, node: usize, at: Moment, fields: Fields) -> Option<&StateChange> {
         self.fields.resize_with(self.fields.len().max(node + 1), Fields::new);
         let before = &self.fields[node];
-        if *before == fields || self.states.len() == MOST {
+        if *before == fields || self.states.len() == MAX_ENTRIES {
             return None;
         }
         let set = fields.iter().filter(|field| !before.contains(field));
@@ -120,29 +120,29 @@ impl Details {
     }
 
     /// Records that a node requests a write. Returns its index in [`Details::writes`].
-    pub fn begin_write(&mut self, node: usize, requested: Moment, what: String) -> Place {
-        if self.writes.len() == MOST {
-            return MOST;
+    pub fn begin_write(&mut self, node: usize, requested: Moment, what: String) -> Index {
+        if self.writes.len() == MAX_ENTRIES {
+            return MAX_ENTRIES;
         }
         self.writes.push(DiskWrite { node, what, about: Vec::new(), requested, ended: None });
         self.writes.len() - 1
     }
 
     /// Records how a write ended.
-    pub fn end_write(&mut self, write: Place, at: Moment, outcome: WriteOutcome) {
+    pub fn end_write(&mut self, write: Index, at: Moment, outcome: WriteOutcome) {
         if let Some(write) = self.writes.get_mut(write) {
             write.ended.get_or_insert((at, outcome));
         }
     }
 
     /// Records that a client sends a request. Returns its index in [`Details::operations`].
-    pub fn begin_operation(&mut self, node: usize, called: Moment, input: Value) -> Place {
+    pub fn begin_operation(&mut self, node: usize, called: Moment, input: Value) -> Index {
         self.operations.push(Operation { node, input, called, returned: None });
         self.operations.len() - 1
     }
 
     /// Records the response to a request.
-    pub fn end_operation(&mut self, operation: Place, at: Moment, output: Value) {
+    pub fn end_operation(&mut self, operation: Index, at: Moment, output: Value) {
         if let Some(operation) = self.operations.get_mut(operation) {
             operation.returned.get_or_insert((at, output));
         }

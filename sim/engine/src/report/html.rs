@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use self::data::{RunData, Texts};
 use super::story::Sentence;
 use crate::failure::Failure;
-use crate::history::{Details, Entry, History, Kind};
+use crate::history::{Details, Entry, History, HistoryEvent};
 
-const FRAME: &str = include_str!("html/page.html");
+const TEMPLATE: &str = include_str!("html/page.html");
 const STYLE: &str = include_str!("html/page.css");
 /// The scripts share one scope. The last one starts the page.
 const SCRIPT: &str = concat!(
@@ -33,7 +33,7 @@ pub struct Page<'a> {
     pub about: &'a str,
     /// The command that repeats the run.
     pub replay: &'a str,
-    /// What network, disks and clocks did, one line each.
+    /// The fault profile: one line each for the network, disks and clocks.
     pub weather: &'a [String],
     /// What happened.
     pub history: &'a History,
@@ -52,7 +52,7 @@ pub(crate) struct Comparison<'a> {
 
 /// The JSON document that `model.js` reads.
 #[derive(Serialize)]
-struct Data<'a> {
+struct PageData<'a> {
     title: &'a str,
     about: &'a str,
     replay: &'a str,
@@ -70,7 +70,7 @@ struct Data<'a> {
 /// writes and the nearest passing branch.
 pub fn page(page: &Page<'_>) -> String {
     let failure = match page.history.failure() {
-        Some(Entry { at_ms, node, kind: Kind::Failed { check, what }, .. }) => {
+        Some(Entry { at_ms, node, kind: HistoryEvent::Failed { check, what }, .. }) => {
             Some(Failure { check, at_ms: *at_ms, node: *node, what: what.clone() })
         }
         _ => None,
@@ -96,10 +96,13 @@ pub(crate) fn render(
     });
     let comparison = comparison.map(|found| json!({ "summary": found.summary, "deleted": found.deleted }));
     let (nodes, since, texts) = (&history.nodes[..], history.since_ms, texts.into_list());
-    let data = Data { title, about, replay, weather, nodes, since, failure, comparison, runs, texts };
+    let data = PageData { title, about, replay, weather, nodes, since, failure, comparison, runs, texts };
     // Inside a script element, both `</script` and `<!--` change how the rest of the file is parsed.
     let data = serde_json::to_string(&data).expect("all keys are strings").replace('<', "\\u003c");
-    fill(FRAME, &[("{{title}}", &escape(title)), ("{{style}}", STYLE), ("{{data}}", &data), ("{{script}}", SCRIPT)])
+    fill(
+        TEMPLATE,
+        &[("{{title}}", &escape(title)), ("{{style}}", STYLE), ("{{data}}", &data), ("{{script}}", SCRIPT)],
+    )
 }
 
 /// Replaces placeholders, which are listed in the order of the frame. Inserted text is never searched.

@@ -1,12 +1,20 @@
-//! Reports of a run, for people and for programs: a timeline, a story and a page. Nothing here decides whether a run passed.
+//! Reports about a run: a text timeline, an explanation of its failure (the story), and an HTML page. Reports never
+//! decide whether a run passed.
 
 pub mod causes;
+pub mod describe;
 pub mod html;
 mod out;
 pub mod overview;
 pub mod skipped;
 pub mod story;
 pub mod timeline;
-pub mod words;
 
-pub use out::{Out, Unread, is_unread, out, remark};
+pub use out::{CommandOutput, OutputClosed, is_output_closed, out, print_note};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    CommandOutput as Out, OutputClosed as Unread, describe as words, is_output_closed as is_unread,
+    print_note as remark,
+};

@@ -1,48 +1,48 @@
-//! Standard output and standard error for commands. A reader that stops reading early, as `head` does, is no failure: the
-//! command then ends quietly. Nothing here decides what is printed.
+//! Standard output and standard error for commands. If the reader closes the pipe early, as `head` does, the command
+//! exits quietly instead of failing.
 
 use std::io::{self, ErrorKind, Stdout, Write};
 
-/// Standard output. Writing to it fails with [`Unread`] once the reader has closed its end of the pipe.
-pub struct Out(Stdout);
+/// Standard output. Writing to it fails with [`OutputClosed`] once the reader has closed its end of the pipe.
+pub struct CommandOutput(Stdout);
 
-/// The reader of standard output has closed it, so the rest of the output is of no use to anybody.
+/// The error returned when the reader of standard output has closed the pipe.
 #[derive(Debug, thiserror::Error)]
 #[error("standard output was closed")]
-pub struct Unread;
+pub struct OutputClosed;
 
 /// Standard output, for everything that a command prints as its result.
-pub fn out() -> Out {
-    Out(io::stdout())
+pub fn out() -> CommandOutput {
+    CommandOutput(io::stdout())
 }
 
-/// Prints a line on standard error: progress and remarks, which are not the result. If nobody reads it, it is dropped.
-pub fn remark(line: &str) {
+/// Prints a progress or diagnostic line to standard error. Write errors are ignored.
+pub fn print_note(line: &str) {
     let _ = writeln!(io::stderr(), "{line}");
 }
 
-/// Whether a command ended only because nobody reads its output any more.
+/// Whether a command failed only because its standard output was closed.
 ///
-/// A broken connection to a node is a broken pipe too, and is a real failure. So this function looks for [`Unread`],
-/// which only [`Out`] reports.
-pub fn is_unread(error: &anyhow::Error) -> bool {
-    let is_unread = |error: &io::Error| error.get_ref().is_some_and(|inner| inner.is::<Unread>());
+/// A broken connection to a node is a broken pipe too, and is a real failure. So this function looks for [`OutputClosed`],
+/// which only [`CommandOutput`] reports.
+pub fn is_output_closed(error: &anyhow::Error) -> bool {
+    let is_unread = |error: &io::Error| error.get_ref().is_some_and(|inner| inner.is::<OutputClosed>());
     error.chain().any(|cause| cause.downcast_ref::<io::Error>().is_some_and(is_unread))
 }
 
-impl Write for Out {
+impl Write for CommandOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes).map_err(named)
+        self.0.write(bytes).map_err(mark_closed)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush().map_err(named)
+        self.0.flush().map_err(mark_closed)
     }
 }
 
-fn named(error: io::Error) -> io::Error {
+fn mark_closed(error: io::Error) -> io::Error {
     match error.kind() {
-        ErrorKind::BrokenPipe => io::Error::new(ErrorKind::BrokenPipe, Unread),
+        ErrorKind::BrokenPipe => io::Error::new(ErrorKind::BrokenPipe, OutputClosed),
         _ => error,
     }
 }

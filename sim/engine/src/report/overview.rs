@@ -1,76 +1,78 @@
-//! Summarises in a few sentences what happened on real nodes: which were down or cut off, which held another state than
-//! the others, and until when. The summary looks for no failure.
+//! Summarizes a recording of real nodes: which nodes were down or partitioned, which diverged from the others, and
+//! for how long. It does not look for failures.
 
 use std::collections::BTreeMap;
 
+use super::describe;
 use super::story::Sentence;
-use super::words;
-use crate::history::{History, Kind, Place, Weight};
+use crate::history::{History, HistoryEvent, Index, Severity};
 
 /// States that differ for less than this time are not reported: the nodes are only waiting for a message.
-const LEAST_MS: u64 = 1000;
+const MIN_DIVERGENCE_MS: u64 = 1000;
 
-/// Nodes that hold different states.
-struct Parted {
-    since: Place,
+/// A period during which nodes have different states.
+struct Divergence {
+    since: Index,
     /// The groups of nodes with equal states, as in `n1 n2 | n3`, and how long each grouping lasted.
     sides: BTreeMap<String, u64>,
 }
 
 /// Summarises a history in sentences, in the order of time. Timelines have the details.
 pub fn overview(history: &History) -> Vec<Sentence> {
-    let mut told = partings(history);
-    for (place, entry) in history.entries.iter().enumerate() {
+    let mut summary = divergences(history);
+    for (index, entry) in history.entries.iter().enumerate() {
         let wanted = match &entry.kind {
-            Kind::Up { .. } | Kind::Down | Kind::Cut { .. } | Kind::Mended { .. } => true,
-            Kind::Paused | Kind::Resumed => true,
-            Kind::Noted { weight, .. } => *weight == Weight::Alarm,
+            HistoryEvent::Up { .. } | HistoryEvent::Down | HistoryEvent::Cut { .. } | HistoryEvent::Mended { .. } => {
+                true
+            }
+            HistoryEvent::Paused | HistoryEvent::Resumed => true,
+            HistoryEvent::Noted { weight, .. } => *weight == Severity::Alarm,
             _ => false,
         };
         if wanted {
             let node = entry.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
-            told.push(sentence(history, place, &format!("{node}{}", words::entry(history, entry))));
+            summary.push(sentence(history, index, &format!("{node}{}", describe::entry(history, entry))));
         }
     }
-    told.sort_by_key(|sentence| sentence.entries[0]);
-    told
+    summary.sort_by_key(|sentence| sentence.entries[0]);
+    summary
 }
 
-fn sentence(history: &History, place: Place, what: &str) -> Sentence {
-    let text = format!("{}  {what}", words::moment(history, history.entries[place].at_ms));
-    Sentence { text, entries: vec![place], messages: Vec::new() }
+fn sentence(history: &History, index: Index, what: &str) -> Sentence {
+    let text = format!("{}  {what}", describe::timestamp(history, history.entries[index].at_ms));
+    Sentence { text, entries: vec![index], messages: Vec::new() }
 }
 
-/// Describes when nodes began to hold different states, and when they agreed again. A node that is down holds what it
-/// held before.
-fn partings(history: &History) -> Vec<Sentence> {
-    let mut held = vec![None; history.nodes.len()];
-    let (mut told, mut parted) = (Vec::new(), None::<Parted>);
-    for (place, entry) in history.entries.iter().enumerate() {
-        for (held, state) in held.iter_mut().zip(entry.states.iter()) {
-            *held = state.or(*held);
+/// Describes when nodes diverged and when they converged again. A node that is down counts with its last state.
+fn divergences(history: &History) -> Vec<Sentence> {
+    let mut latest = vec![None; history.nodes.len()];
+    let (mut summary, mut divergence) = (Vec::new(), None::<Divergence>);
+    for (index, entry) in history.entries.iter().enumerate() {
+        for (latest, state) in latest.iter_mut().zip(entry.states.iter()) {
+            *latest = state.or(*latest);
         }
-        let next_ms = history.entries.get(place + 1).map_or(entry.at_ms, |next| next.at_ms);
-        match (sides(history, &held), &mut parted) {
-            (Some(sides), parted) => {
-                let parted = parted.get_or_insert_with(|| Parted { since: place, sides: BTreeMap::new() });
-                *parted.sides.entry(sides).or_default() += next_ms - entry.at_ms;
+        let next_ms = history.entries.get(index + 1).map_or(entry.at_ms, |next| next.at_ms);
+        match (sides(history, &latest), &mut divergence) {
+            (Some(sides), divergence) => {
+                let divergence =
+                    divergence.get_or_insert_with(|| Divergence { since: index, sides: BTreeMap::new() });
+                *divergence.sides.entry(sides).or_default() += next_ms - entry.at_ms;
             }
             (None, Some(over)) => {
-                told.extend(over.told(history, Some(place)));
-                parted = None;
+                summary.extend(over.describe(history, Some(index)));
+                divergence = None;
             }
             (None, None) => {}
         }
     }
-    told.extend(parted.and_then(|parted| parted.told(history, None)));
-    told
+    summary.extend(divergence.and_then(|divergence| divergence.describe(history, None)));
+    summary
 }
 
 /// The nodes grouped by state, as in `n1 n2 | n3`; `None` if all hold the same state.
-fn sides(history: &History, held: &[Option<usize>]) -> Option<String> {
+fn sides(history: &History, latest: &[Option<usize>]) -> Option<String> {
     let mut sides: Vec<(usize, Vec<&str>)> = Vec::new();
-    for (node, state) in held.iter().enumerate().filter_map(|(node, state)| Some((node, (*state)?))) {
+    for (node, state) in latest.iter().enumerate().filter_map(|(node, state)| Some((node, (*state)?))) {
         match sides.iter_mut().find(|(known, _)| *known == state) {
             Some((_, names)) => names.push(history.node(node)),
             None => sides.push((state, vec![history.node(node)])),
@@ -80,20 +82,20 @@ fn sides(history: &History, held: &[Option<usize>]) -> Option<String> {
     (sides.len() > 1).then(|| sides.join(" | "))
 }
 
-impl Parted {
-    fn told(&self, history: &History, until: Option<Place>) -> Option<Sentence> {
+impl Divergence {
+    fn describe(&self, history: &History, until: Option<Index>) -> Option<Sentence> {
         let began_ms = history.entries[self.since].at_ms;
         let lasted_ms = until.map_or(history.end_ms(), |until| history.entries[until].at_ms) - began_ms;
-        let (sides, _) = self.sides.iter().max_by_key(|(_, ms)| **ms).filter(|_| lasted_ms >= LEAST_MS)?;
+        let (sides, _) = self.sides.iter().max_by_key(|(_, ms)| **ms).filter(|_| lasted_ms >= MIN_DIVERGENCE_MS)?;
         let end = match until {
             Some(until) => {
-                let agreed = words::moment(history, history.entries[until].at_ms);
-                format!("converged at {agreed}, after {}", words::span(lasted_ms))
+                let agreed = describe::timestamp(history, history.entries[until].at_ms);
+                format!("converged at {agreed}, after {}", describe::span(lasted_ms))
             }
             None => "not converged by the end".into(),
         };
-        let mut told = sentence(history, self.since, &format!("{sides}  diverged; {end}"));
-        told.entries.extend(until);
-        Some(told)
+        let mut summary = sentence(history, self.since, &format!("{sides}  diverged; {end}"));
+        summary.entries.extend(until);
+        Some(summary)
     }
 }

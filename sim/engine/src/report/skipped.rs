@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{History, Kind};
+use crate::history::{History, HistoryEvent};
 
-/// The prefix of the reason in a [`Kind::Vain`] entry for a step that was never attempted. Without it, the step was
+/// The prefix of the reason in a [`HistoryEvent::Vain`] entry for a step that was never attempted. Without it, the step was
 /// attempted and refused.
 pub const PREFIX: &str = "skipped, ";
 
@@ -13,9 +13,9 @@ pub const PREFIX: &str = "skipped, ";
 pub const MAX_LISTED: usize = 3;
 
 /// The reason why a step was skipped. `None` for any other entry.
-pub fn reason(kind: &Kind) -> Option<&str> {
+pub fn reason(kind: &HistoryEvent) -> Option<&str> {
     match kind {
-        Kind::Vain { why, .. } => why.strip_prefix(PREFIX),
+        HistoryEvent::Vain { why, .. } => why.strip_prefix(PREFIX),
         _ => None,
     }
 }

@@ -1,11 +1,11 @@
-//! The timeline of a run as text: a line for each thing that happened, and behind it a letter for the state of each node, so that
-//! a reader sees nodes become equal. It prints no bytes and no random ids, so equal runs give equal timelines.
+//! Renders a run as a text timeline. Each event has one line, followed by a letter for each node's state, so that
+//! convergence is visible. It prints no raw bytes or random IDs, so identical runs have identical timelines.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::{skipped, words};
-use crate::history::{Entry, History, Kind, Place, Weight};
+use super::{describe, skipped};
+use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
 /// How much of a run the timeline shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum Detail {
 }
 
 /// A text is wrapped if it is wider than this, in characters.
-const WIDEST: usize = 64;
+const MAX_TEXT_WIDTH: usize = 64;
 
 /// One line of the timeline, before equal lines are folded into one.
 #[derive(Default)]
@@ -32,40 +32,40 @@ struct Line {
     refused: Option<Vec<&'static str>>,
     times: usize,
     /// The step of the plan that led to this line.
-    step: Option<Place>,
+    step: Option<Index>,
     /// Whether this line is a heading of the plan.
     heading: bool,
 }
 
 /// The timeline as text.
 pub fn timeline(history: &History, detail: Detail) -> String {
-    let (hidden, is_all) = (history.told_by_others(), detail == Detail::All);
+    let (hidden, is_all) = (history.redundant_entries(), detail == Detail::All);
     let folded = skipped::folded(history).filter(|_| !is_all);
-    let is_wanted = |(place, entry): &(Place, &Entry)| {
-        let is_minor = matches!(entry.kind, Kind::Vain { .. } | Kind::Refused { .. });
+    let is_wanted = |(index, entry): &(Index, &Entry)| {
+        let is_minor = matches!(entry.kind, HistoryEvent::Vain { .. } | HistoryEvent::Refused { .. });
         let is_folded = folded.is_some() && skipped::reason(&entry.kind).is_some();
         let is_omitted = is_folded || is_minor && detail == Detail::Brief;
-        is_all || is_usual(&entry.kind) && !hidden.contains(place) && !is_omitted
+        is_all || is_shown_by_default(&entry.kind) && !hidden.contains(index) && !is_omitted
     };
-    let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(place, entry)| {
+    let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(index, entry)| {
         let mut line = line(history, entry);
-        let is_asked = matches!(entry.kind, Kind::Step { asked: true, .. }) && entry.node.is_some();
-        if is_asked && !hidden.contains(&place) {
+        let is_asked = matches!(entry.kind, HistoryEvent::Step { asked: true, .. }) && entry.node.is_some();
+        if is_asked && !hidden.contains(&index) {
             line.what += "  (no response)";
         }
-        (place, line)
+        (index, line)
     });
     // A message is listed before the first entry that was recorded after the message was sent.
     let messages = history.messages.iter().filter(|_| is_all).map(|message| {
-        let (what, node) = (words::message(history, message), Some(message.from));
+        let (what, node) = (describe::message(history, message), Some(message.from));
         (message.sent_after, Line { at_ms: message.sent_ms, node, what, times: 1, ..Line::default() })
     });
-    let mut lines: Vec<(Place, Line)> = messages.chain(entries).collect();
-    lines.sort_by_key(|(place, _)| *place);
-    let beginning = if is_all { 0 } else { beginning(history) };
-    let later = lines.split_off(lines.partition_point(|(place, _)| *place < beginning));
+    let mut lines: Vec<(Index, Line)> = messages.chain(entries).collect();
+    lines.sort_by_key(|(index, _)| *index);
+    let beginning = if is_all { 0 } else { startup_len(history) };
+    let later = lines.split_off(lines.partition_point(|(index, _)| *index < beginning));
     let later = later.into_iter().map(|(_, line)| line);
-    let table = render(history, &fold(begun(lines).into_iter().chain(later)));
+    let table = render(history, &fold(startup_line(lines).into_iter().chain(later)));
     match folded.filter(|_| detail == Detail::Usual) {
         Some(folded) => format!("{table}\n{folded}. --all lists them.\n"),
         None => table,
@@ -75,8 +75,8 @@ pub fn timeline(history: &History, detail: Detail) -> String {
 /// Renumbers the states of a history, so that the letters begin with A when the plan begins. The many states through
 /// which nodes pass at startup and in routine events get the last letters, so that they do not shift all others.
 pub fn renumber_states(history: &mut History) {
-    let summary = history.entries[..beginning(history)].iter().rposition(|entry| is_usual(&entry.kind));
-    let shown = history.entries[summary.unwrap_or(0)..].iter().filter(|entry| is_usual(&entry.kind));
+    let summary = history.entries[..startup_len(history)].iter().rposition(|entry| is_shown_by_default(&entry.kind));
+    let shown = history.entries[summary.unwrap_or(0)..].iter().filter(|entry| is_shown_by_default(&entry.kind));
     let mut numbers: BTreeMap<usize, usize> = BTreeMap::new();
     for state in shown.chain(&history.entries).flat_map(|entry| entry.states.iter().flatten()) {
         let next = numbers.len();
@@ -88,68 +88,72 @@ pub fn renumber_states(history: &mut History) {
 }
 
 /// The number of entries before the first step of the plan: until then nodes only start and find each other.
-pub(super) fn beginning(history: &History) -> usize {
-    let is_plan = |kind: &Kind| {
+pub(super) fn startup_len(history: &History) -> usize {
+    let is_plan = |kind: &HistoryEvent| {
         matches!(
             kind,
-            Kind::Scene { .. } | Kind::Step { .. } | Kind::Expected { .. } | Kind::Cut { .. } | Kind::Failed { .. }
+            HistoryEvent::Scene { .. }
+                | HistoryEvent::Step { .. }
+                | HistoryEvent::Expected { .. }
+                | HistoryEvent::Cut { .. }
+                | HistoryEvent::Failed { .. }
         )
     };
     history.entries.iter().position(|entry| is_plan(&entry.kind)).unwrap_or(0)
 }
 
 /// One line that summarises the start of the nodes, which is much the same in all runs.
-fn begun(mut lines: Vec<(Place, Line)>) -> Option<Line> {
+fn startup_line(mut lines: Vec<(Index, Line)>) -> Option<Line> {
     let what = format!("cluster startup ({} events)", lines.len());
     let (_, last) = lines.pop()?;
     Some(Line { node: None, what, times: 1, step: None, refused: None, ..last })
 }
 
 /// Whether the usual timeline shows entries of this kind.
-pub fn is_usual(kind: &Kind) -> bool {
-    !["routine", "silence"].contains(&family(kind))
+pub fn is_shown_by_default(kind: &HistoryEvent) -> bool {
+    !["routine", "silence"].contains(&category(kind))
 }
 
 /// The family of an entry, by which reports colour and filter it.
-pub(super) fn family(kind: &Kind) -> &'static str {
+pub(super) fn category(kind: &HistoryEvent) -> &'static str {
     match kind {
-        Kind::Step { fault: true, .. } => "fault",
-        Kind::Step { fault: false, .. } => "step",
-        Kind::Changed { routine: true, .. } => "routine",
-        Kind::Changed { routine: false, .. } => "change",
-        Kind::Answer { .. } => "answer",
-        Kind::Vain { .. } if skipped::reason(kind).is_some() => "skipped",
-        Kind::Vain { .. } => "vain",
-        Kind::Up { .. } => "up",
-        Kind::Down => "down",
-        Kind::Paused => "paused",
-        Kind::Resumed => "resumed",
-        Kind::Merged { .. } => "merge",
-        Kind::Noted { weight: Weight::Alarm, .. } => "alarm",
-        Kind::Noted { weight: Weight::Routine, .. } => "routine",
-        Kind::Noted { weight: Weight::News, .. } => "note",
-        Kind::Refused { .. } => "refusal",
-        Kind::RoundFailed { .. } => "silence",
-        Kind::Cut { .. } => "cut",
-        Kind::Mended { .. } => "mended",
-        Kind::Clock { offset_ms: 0, jumped: false } => "routine",
-        Kind::Clock { .. } => "clock",
-        Kind::Scene { .. } => "scene",
-        Kind::Expected { held: true, .. } => "held",
-        Kind::Expected { held: false, .. } | Kind::Failed { .. } => "failed",
-        Kind::Heal => "heal",
-        Kind::Converged { .. } => "converged",
+        HistoryEvent::Step { fault: true, .. } => "fault",
+        HistoryEvent::Step { fault: false, .. } => "step",
+        HistoryEvent::Changed { routine: true, .. } => "routine",
+        HistoryEvent::Changed { routine: false, .. } => "change",
+        HistoryEvent::Answer { .. } => "answer",
+        HistoryEvent::Vain { .. } if skipped::reason(kind).is_some() => "skipped",
+        HistoryEvent::Vain { .. } => "vain",
+        HistoryEvent::Up { .. } => "up",
+        HistoryEvent::Down => "down",
+        HistoryEvent::Paused => "paused",
+        HistoryEvent::Resumed => "resumed",
+        HistoryEvent::Merged { .. } => "merge",
+        HistoryEvent::Noted { weight: Severity::Alarm, .. } => "alarm",
+        HistoryEvent::Noted { weight: Severity::Routine, .. } => "routine",
+        HistoryEvent::Noted { weight: Severity::News, .. } => "note",
+        HistoryEvent::Refused { .. } => "refusal",
+        HistoryEvent::RoundFailed { .. } => "silence",
+        HistoryEvent::Cut { .. } => "cut",
+        HistoryEvent::Mended { .. } => "mended",
+        HistoryEvent::Clock { offset_ms: 0, jumped: false } => "routine",
+        HistoryEvent::Clock { .. } => "clock",
+        HistoryEvent::Scene { .. } => "scene",
+        HistoryEvent::Expected { held: true, .. } => "held",
+        HistoryEvent::Expected { held: false, .. } | HistoryEvent::Failed { .. } => "failed",
+        HistoryEvent::Heal => "heal",
+        HistoryEvent::Converged { .. } => "converged",
     }
 }
 
 fn line(history: &History, entry: &Entry) -> Line {
     let mut line = Line { at_ms: entry.at_ms, node: entry.node, times: 1, ..Line::default() };
-    line.what = words::entry(history, entry);
-    line.states = entry.states.iter().map(|state| state.map_or("·".into(), words::letter)).collect();
+    line.what = describe::entry(history, entry);
+    line.states = entry.states.iter().map(|state| state.map_or("·".into(), describe::letter)).collect();
     match entry.kind {
-        Kind::Refused { reason, .. } => line.refused = Some(vec![reason]),
-        Kind::Changed { step, .. } => line.step = step,
-        Kind::Scene { .. } => line.heading = true,
+        HistoryEvent::Refused { reason, .. } => line.refused = Some(vec![reason]),
+        HistoryEvent::Changed { step, .. } => line.step = step,
+        HistoryEvent::Scene { .. } => line.heading = true,
         _ => {}
     }
     line
@@ -185,8 +189,8 @@ fn text(line: &Line) -> String {
                 true => reason.replace('_', " "),
                 false => format!("{count} {}", reason.replace('_', " ")),
             };
-            let told: Vec<String> = counts.iter().map(one).collect();
-            format!("reject {} messages: {}", reasons.len(), told.join(", "))
+            let texts: Vec<String> = counts.iter().map(one).collect();
+            format!("reject {} messages: {}", reasons.len(), texts.join(", "))
         }
         (_, 1) => line.what.clone(),
         (_, times) => format!("{}  ×{times}", line.what),
@@ -197,9 +201,9 @@ fn text(line: &Line) -> String {
 fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut pieces = vec![String::new()];
     for word in text.split_inclusive(' ') {
-        let room = if pieces.len() == 1 { width } else { width - 2 };
+        let limit = if pieces.len() == 1 { width } else { width - 2 };
         let last = pieces.last_mut().expect("there is always one");
-        if !last.is_empty() && last.chars().count() + word.trim_end().chars().count() > room {
+        if !last.is_empty() && last.chars().count() + word.trim_end().chars().count() > limit {
             pieces.push(word.to_owned());
         } else {
             last.push_str(word);
@@ -209,9 +213,9 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
 }
 
 fn render(history: &History, lines: &[Line]) -> String {
-    let told: Vec<String> = lines.iter().map(text).collect();
-    let ordinary = |text: &String| Some(text.chars().count()).filter(|width| *width <= WIDEST);
-    let fact = told.iter().filter_map(ordinary).max().unwrap_or(0).max(4);
+    let texts: Vec<String> = lines.iter().map(text).collect();
+    let ordinary = |text: &String| Some(text.chars().count()).filter(|width| *width <= MAX_TEXT_WIDTH);
+    let fact = texts.iter().filter_map(ordinary).max().unwrap_or(0).max(4);
     let names = history.nodes.iter().map(|name| name.chars().count()).max().unwrap_or(0).max(4);
     let letters = lines.iter().flat_map(|line| &line.states).map(|letter| letter.chars().count()).max().unwrap_or(1);
     let columns: Vec<usize> = history.nodes.iter().map(|name| name.chars().count().max(letters)).collect();
@@ -223,14 +227,14 @@ fn render(history: &History, lines: &[Line]) -> String {
     let mut put = |text: &str| {
         let _ = writeln!(out, "{}", text.trim_end());
     };
-    let wide = words::moment(history, 0).len().max(8);
+    let wide = describe::timestamp(history, 0).len().max(8);
     put(&format!("{:>wide$}  {:<names$}  {:<fact$}  {}", "time", "node", "event", row(&history.nodes)));
-    for (line, what) in lines.iter().zip(&told) {
+    for (line, what) in lines.iter().zip(&texts) {
         if line.heading {
             put(&format!("\n{:>wide$}  {what}", ""));
             continue;
         }
-        let time = words::moment(history, line.at_ms);
+        let time = describe::timestamp(history, line.at_ms);
         let node = line.node.map_or("", |node| history.node(node));
         for (at, piece) in wrap(what, fact).iter().enumerate() {
             match at {
@@ -244,3 +248,7 @@ fn render(history: &History, lines: &[Line]) -> String {
     }
     out
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::is_shown_by_default as is_usual;

@@ -3,7 +3,7 @@
 
 use super::counts::Counts;
 use super::{Exploration, Moment};
-use crate::chance::KeyedRng;
+use crate::rng::KeyedRng;
 
 /// The maximum number of kept runs. A further run replaces the one whose points have become the most common.
 const MAX_RUNS: usize = 256;
@@ -13,7 +13,7 @@ const MAX_NEW_POINTS: usize = 16;
 const TOURNAMENT: u64 = 8;
 
 /// A run that reached a new coverage point.
-pub struct Kept<P> {
+pub struct CorpusEntry<P> {
     pub plan: P,
     pub moments: Vec<Moment>,
     /// Points that this run was the first to reach, each with its time. Never empty.
@@ -23,7 +23,7 @@ pub struct Kept<P> {
 }
 
 pub struct Corpus<P> {
-    runs: Vec<Kept<P>>,
+    runs: Vec<CorpusEntry<P>>,
     /// How many runs reached each point.
     hits: Counts,
     points: u64,
@@ -56,18 +56,18 @@ impl<P: Clone> Corpus<P> {
         points.sort_by_key(|(point, _)| rng.at(*point).word());
         points.truncate(MAX_NEW_POINTS);
         points.shrink_to_fit();
-        let kept = Kept { plan: plan.clone(), moments: exploration.moments().to_vec(), points, branches: 0 };
+        let kept = CorpusEntry { plan: plan.clone(), moments: exploration.moments().to_vec(), points, branches: 0 };
         if self.runs.len() < MAX_RUNS {
             return self.runs.push(kept);
         }
-        let lowest_price = |run: &Kept<P>| run.points.iter().map(|(point, _)| self.price(run, *point)).min();
+        let lowest_price = |run: &CorpusEntry<P>| run.points.iter().map(|(point, _)| self.price(run, *point)).min();
         let worst = (0..MAX_RUNS).max_by_key(|index| lowest_price(&self.runs[*index]));
         self.runs[worst.unwrap_or(0)] = kept;
     }
 
     /// Chooses a run to branch from, and the time of one of its points. It prefers rare points, and runs with few
     /// branches.
-    pub fn choose(&mut self, rng: KeyedRng) -> Option<(&Kept<P>, u64)> {
+    pub fn choose(&mut self, rng: KeyedRng) -> Option<(&CorpusEntry<P>, u64)> {
         let draw = |number: u64| {
             let index = rng.at(number).at(0).below(self.runs.len() as u64) as usize;
             let run = self.runs.get(index)?;
@@ -80,7 +80,7 @@ impl<P: Clone> Corpus<P> {
     }
 
     /// How unattractive a branch at this point is.
-    fn price(&self, run: &Kept<P>, point: u64) -> u64 {
+    fn price(&self, run: &CorpusEntry<P>, point: u64) -> u64 {
         u64::from(self.hits.get(point)) + run.branches
     }
 }

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use self::corpus::Corpus;
 use self::counts::Counts;
-use crate::chance::KeyedRng;
 use crate::failure::Failure;
-use crate::hunt::{Catch, Hunt, spent};
+use crate::mutant_search::{Detection, SearchOutcome, thread_cpu_time};
+use crate::rng::KeyedRng;
 pub use crate::world::exploration::{Branch, Exploration, Moment, Outline, fingerprint};
 use crate::world::{Plan as _, RunMode, Verdict, World};
 
@@ -145,19 +145,23 @@ fn best<W: World>(
 }
 
 /// The guided counterpart of [`hunt::hunt`](crate::hunt::hunt): searches until a plan fails with the bug of this world
-/// and passes without it, or the CPU time is used up. [`Catch::seed`] is `start`, which does not generate the plan.
-pub fn hunt<W: World>(world: &W, start: u64, most: Duration) -> Hunt<W::Plan> {
-    let before = spent();
+/// and passes without it, or the CPU time is used up. [`Detection::seed`] is `start`, which does not generate the plan.
+pub fn find_mutant<W: World>(world: &W, start: u64, most: Duration) -> SearchOutcome<W::Plan> {
+    let before = thread_cpu_time();
     let mut explorer = Explorer::new(world, start);
     let passes_without_bug =
         |plan: &W::Plan| world.with_bug(None).is_some_and(|sound| sound.run(plan, RunMode::Plain).failure.is_none());
     loop {
         let (plan, verdict) = explorer.run_next();
         let failure = verdict.failure.filter(|_| passes_without_bug(&plan));
-        let spent = spent().saturating_sub(before);
+        let spent = thread_cpu_time().saturating_sub(before);
         if failure.is_some() || spent >= most {
-            let catch = failure.map(|failure| Catch { seed: start, plan, failure });
-            return Hunt { catch, runs: explorer.runs, spent };
+            let catch = failure.map(|failure| Detection { seed: start, plan, failure });
+            return SearchOutcome { catch, runs: explorer.runs, spent };
         }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::find_mutant as hunt;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
 use super::Verdict;
-use crate::chance::KeyedRng;
+use crate::rng::KeyedRng;
 
 /// The maximum number of coverage points of one run. Later points are ignored.
 const MAX_POINTS: usize = 1 << 14;

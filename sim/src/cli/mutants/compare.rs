@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 use serde::Serialize;
-use symbolon_engine::fleet::quietly;
-use symbolon_engine::hunt::{self, Hunt};
+use symbolon_engine::mutant_search::{self, SearchOutcome};
 use symbolon_engine::search;
+use symbolon_engine::seed_runner::quietly;
 
 use super::Mutants;
 use crate::mutants::CatalogueEntry;
@@ -38,7 +38,11 @@ struct Comparison {
 
 impl Times {
     /// Runs a search from each start. The starts lie beyond `--from`, whose result selected the mutant.
-    fn measure(arguments: &Mutants, world: &Simulation, hunt: fn(&Simulation, u64, Duration) -> Hunt<Plan>) -> Times {
+    fn measure(
+        arguments: &Mutants,
+        world: &Simulation,
+        hunt: fn(&Simulation, u64, Duration) -> SearchOutcome<Plan>,
+    ) -> Times {
         let limit = Duration::from_secs(arguments.seconds);
         let starts = (1..=arguments.starts).map(|number| arguments.from.wrapping_add(number * STRIDE));
         let hunts: Vec<_> = starts.map(|start| quietly(|| hunt(world, start, limit))).collect();
@@ -76,8 +80,8 @@ pub(super) fn compare(arguments: &Mutants, members: &[&CatalogueEntry]) -> Resul
     }
     let (mut random_s, mut guided_s) = (0.0, 0.0);
     for member in members {
-        let random = Times::measure(arguments, &member.world(), hunt::hunt);
-        let guided = Times::measure(arguments, &member.world(), search::hunt);
+        let random = Times::measure(arguments, &member.world(), mutant_search::find_mutant);
+        let guided = Times::measure(arguments, &member.world(), search::find_mutant);
         random_s += random.median_cpu_s;
         guided_s += guided.median_cpu_s;
         if arguments.json {

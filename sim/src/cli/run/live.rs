@@ -5,26 +5,26 @@ use std::io::Write as _;
 use std::time::Instant;
 
 use anyhow::{Result, bail};
-use symbolon_engine::cli::Misasked;
+use symbolon_engine::cli::UsageError;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::RunOptions;
-use crate::cli::Ended;
+use crate::cli::CommandStatus;
+use crate::modes::live::cluster::{NodeConfigError, PASSWORD, USER};
+use crate::modes::live::{ActOutcome, LiveRun};
 use crate::numbers::milliseconds;
-use crate::plan::{Plan, What};
+use crate::plan::{Plan, PlanItem};
 use crate::report::{ActRecord, NodeRecord, RunReport, Screen, out};
-use crate::worlds::live::cluster::{Misconfigured, PASSWORD, USER};
-use crate::worlds::live::{ActOutcome, Live};
 
-pub(super) fn run(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Ended> {
+pub(super) fn run(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<CommandStatus> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     // When the run is dropped, its nodes are killed. So an interruption only has to stop waiting for the run.
     runtime.block_on(async {
         let mut ended = tokio::select! {
             biased;
             stopped = interrupted() => return stopped.and_then(|()| bail!("interrupted; the nodes were stopped")),
-            ended = watch(arguments, file, plan) => match ended {
-                Err(error) if error.is::<Misconfigured>() => bail!(Misasked(format!("{file}: {error}"))),
+            ended = run_plan(arguments, file, plan) => match ended {
+                Err(error) if error.is::<NodeConfigError>() => bail!(UsageError(format!("{file}: {error}"))),
                 ended => ended?,
             },
         };
@@ -32,30 +32,30 @@ pub(super) fn run(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<End
             interrupted().await?;
             live.cluster().end().await?;
         }
-        Ok(if ended.pass { Ended::Well } else { Ended::Badly })
+        Ok(if ended.pass { CommandStatus::Well } else { CommandStatus::Badly })
     })
 }
 
-struct Watched {
+struct LiveOutcome {
     pass: bool,
     /// The nodes, if they are to keep running.
-    live: Option<Live>,
+    live: Option<LiveRun>,
 }
 
-async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watched> {
+async fn run_plan(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<LiveOutcome> {
     let screen = Screen::new(arguments.json);
     let mut record = RunReport::new(file, "live", plan);
     screen.story(file, plan.nodes.len(), "live", &plan.story);
     let begin = Instant::now();
-    let (mut live, started) = Live::start(plan, arguments.ports, arguments.short).await?;
+    let (mut live, started) = LiveRun::start(plan, arguments.ports, arguments.short).await?;
     screen.line("");
     record.pass = true;
-    tell(&screen, &mut record, &[started]);
+    report_steps(&screen, &mut record, &[started]);
     for act in &plan.acts {
         if let Some(scene) = &act.scene {
             screen.scene(scene);
         }
-        tell(&screen, &mut record, &live.act(act, &screen).await);
+        report_steps(&screen, &mut record, &live.act(act, &screen).await);
         screen.check()?;
         if !record.pass {
             break;
@@ -63,18 +63,18 @@ async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watche
     }
     if record.pass {
         screen.scene("Final checks");
-        tell(&screen, &mut record, &live.finish().await);
+        report_steps(&screen, &mut record, &live.finish().await);
     }
     for done in &mut record.acts {
         done.is_expectation =
-            plan.acts.iter().any(|act| act.line == done.line && matches!(act.what, What::Expect(_)));
+            plan.acts.iter().any(|act| act.line == done.line && matches!(act.what, PlanItem::Expect(_)));
     }
     if let Some(cause) = record.cause() {
         screen
             .line(&format!("\n    {cause}\n\n    The last lines of the nodes' logs:\n\n{}", live.cluster().tails()));
     }
     if record.pass {
-        record.nodes = figures(&live).await;
+        record.nodes = node_stats(&live).await;
         screen.figures(&record.nodes);
     }
     record.elapsed_ms = milliseconds(begin.elapsed());
@@ -84,18 +84,19 @@ async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watche
     }
     screen.check()?;
     if arguments.interactive {
-        invite(&live, &screen);
-        return Ok(Watched { pass: record.pass, live: Some(live) });
+        print_instructions(&live, &screen);
+        return Ok(LiveOutcome { pass: record.pass, live: Some(live) });
     }
     live.cluster().end().await?;
-    Ok(Watched { pass: record.pass, live: None })
+    Ok(LiveOutcome { pass: record.pass, live: None })
 }
 
-/// Prints and records the results of acts, up to the first that failed.
+/// Prints and records the results of steps, up to the first failure.
 ///
-/// A step with a time of its own runs beside others, so its failure may be reported together with a later act that went well.
-/// That act proves nothing any more, and a check mark after the failure would look as if the step had been mended.
-fn tell(screen: &Screen, record: &mut RunReport, outcomes: &[ActOutcome]) {
+/// A step with its own start time runs concurrently with others, so its failure may be reported together with a later
+/// successful step. That success is omitted, because a check mark after the failure would suggest that the run had
+/// recovered.
+fn report_steps(screen: &Screen, record: &mut RunReport, outcomes: &[ActOutcome]) {
     for outcome in outcomes {
         let act = ActRecord::of(outcome);
         screen.act(&act);
@@ -107,16 +108,16 @@ fn tell(screen: &Screen, record: &mut RunReport, outcomes: &[ActOutcome]) {
     }
 }
 
-async fn figures(live: &Live) -> Vec<NodeRecord> {
+async fn node_stats(live: &LiveRun) -> Vec<NodeRecord> {
     let mut nodes = Vec::new();
-    for (place, (node, traffic)) in live.cluster().nodes().iter().zip(live.traffic()).enumerate() {
-        nodes.push(NodeRecord::of(&node.name, &traffic, &live.gossip(place).await));
+    for (index, (node, traffic)) in live.cluster().nodes().iter().zip(live.traffic()).enumerate() {
+        nodes.push(NodeRecord::of(&node.name, &traffic, &live.gossip(index).await));
     }
     nodes
 }
 
 /// Prints the addresses of the nodes, and commands to try on them.
-fn invite(live: &Live, screen: &Screen) {
+fn print_instructions(live: &LiveRun, screen: &Screen) {
     let Some(ca) = live.cluster().ca_file() else { return };
     let ca = ca.display();
     let jar = live.cluster().dir().join("cookies").display().to_string();

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use symbolon_core::crdt::NodeId;
-use symbolon_core::replica::recording::What;
+use symbolon_core::replica::recording::RecordedEvent;
 
 use super::file::{Line, MAX_TIME_MS, Recording};
 
@@ -88,7 +88,7 @@ impl Beats {
     /// The step between two lines, if there may be one (zero if its size is unknown), and the time of a missed beat.
     fn advance(&mut self, before: &Line, line: &Line) -> (Option<i64>, Option<i64>) {
         let (gap_ms, due_ms) = (line.wall_ms() - before.wall_ms(), self.last_ms + BEAT_MS);
-        let is_beat = matches!(line.what, What::Clocks(_));
+        let is_beat = matches!(line.what, RecordedEvent::Clocks(_));
         let found = match line.elapsed_ms(before) {
             _ if line.is_start() => (Some(gap_ms.min(0)), None),
             Some(elapsed_ms) if (gap_ms - elapsed_ms).abs() > TOLERANCE_MS => (Some(gap_ms - elapsed_ms), None),
@@ -99,7 +99,9 @@ impl Beats {
             }
             None if gap_ms < -TOLERANCE_MS => (Some(gap_ms), None),
             // A node writes no beats while it shuts down.
-            None if line.wall_ms() > due_ms + LATE_MS && line.what != What::Stopped => (Some(0), Some(due_ms)),
+            None if line.wall_ms() > due_ms + LATE_MS && line.what != RecordedEvent::Stopped => {
+                (Some(0), Some(due_ms))
+            }
             None => (None, None),
         };
         if is_beat || found.0.is_some() {
@@ -140,7 +142,7 @@ impl Estimator {
             self.segments[segment].last_ms = wall_ms;
             self.index.insert((node, wall_ms / BUCKET_MS, segment));
             found.push((segment, missed_ms));
-            let What::Clocks(clocks) = &line.what else { continue };
+            let RecordedEvent::Clocks(clocks) = &line.what else { continue };
             for (peer, ahead_ms) in clocks.iter().filter_map(|(id, ahead_ms)| Some((peer(id)?, *ahead_ms))) {
                 let ahead_ms = ahead_ms.clamp(-MAX_TIME_MS, MAX_TIME_MS);
                 let is_first = !known.contains_key(&peer);

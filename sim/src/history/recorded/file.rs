@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
-use symbolon_core::replica::recording::{Head, VERSION, What};
+use symbolon_core::replica::recording::{RecordedEvent, RecordingHeader, VERSION};
 use symbolon_engine::text;
 
 /// The last millisecond of the year 9999. Larger times and offsets are clamped, so that sums cannot overflow.
@@ -14,7 +14,7 @@ pub(super) const MAX_TIME_MS: i64 = 253_402_300_799_999;
 
 /// The lines that one node recorded.
 pub struct Recording {
-    pub(super) head: Head,
+    pub(super) head: RecordingHeader,
     pub(super) lines: Vec<Line>,
     /// Lines that could not be read, each with the reason.
     pub unread: Vec<String>,
@@ -28,7 +28,7 @@ pub(super) struct Line {
     monotonic_ms: Option<u64>,
     paused_ms: Option<u64>,
     #[serde(flatten)]
-    pub what: What,
+    pub what: RecordedEvent,
 }
 
 fn bounded(ms: u64) -> i64 {
@@ -53,11 +53,11 @@ impl Line {
 
     /// Whether the node started here, as opposed to rotating its file.
     pub fn is_start(&self) -> bool {
-        matches!(&self.what, What::Recording(head) if !head.goes_on)
+        matches!(&self.what, RecordedEvent::Recording(head) if !head.goes_on)
     }
 
     pub fn fact(&self) -> Option<&Fact> {
-        if let What::Fact(fact) = &self.what { Some(fact) } else { None }
+        if let RecordedEvent::Fact(fact) = &self.what { Some(fact) } else { None }
     }
 }
 
@@ -89,7 +89,7 @@ impl Recording {
             }
         }
         let head = lines.iter().rev().find_map(|line: &Line| match &line.what {
-            What::Recording(head) => Some(head.clone()),
+            RecordedEvent::Recording(head) => Some(head.clone()),
             _ => None,
         });
         let head = head.ok_or_else(|| format!("{}: the first line is truncated", path.display()))?;
@@ -120,7 +120,7 @@ impl Recording {
     pub(super) fn ids(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.lines
             .iter()
-            .filter_map(|line| if let What::Recording(head) = &line.what { Some(head.node) } else { None })
+            .filter_map(|line| if let RecordedEvent::Recording(head) = &line.what { Some(head.node) } else { None })
     }
 }
 

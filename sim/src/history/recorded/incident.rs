@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
-use symbolon_core::replica::recording::What;
+use symbolon_core::replica::recording::RecordedEvent;
 
 use super::clocks;
 use super::file::{Line, MAX_TIME_MS, Recording};
@@ -64,7 +64,7 @@ impl<'a> Incident<'a> {
         incident
     }
 
-    pub(super) fn place(&self, id: NodeId) -> Option<usize> {
+    pub(super) fn index_of(&self, id: NodeId) -> Option<usize> {
         self.places.get(&id).copied()
     }
 
@@ -84,7 +84,7 @@ impl<'a> Incident<'a> {
                 Fact::Merged { from, .. } | Fact::Learned { from, .. } => drop(joined_ms.remove(&(node, *from))),
                 Fact::RoundFailed { with, .. } => {
                     let is_new = joined_ms.get(&(node, *with)).is_some_and(|joined_ms| at_ms - joined_ms <= JOIN_MS);
-                    return !is_new || self.place(*with).is_some_and(|peer| self.has_begun(peer, at_ms));
+                    return !is_new || self.index_of(*with).is_some_and(|peer| self.has_begun(peer, at_ms));
                 }
                 _ => {}
             }
@@ -137,11 +137,13 @@ fn nodes_of(recordings: &[Recording]) -> (Vec<(String, NodeId)>, BTreeMap<NodeId
     let mut places: BTreeMap<NodeId, usize> = ids.collect();
     for line in recordings.iter().flat_map(|one| &one.lines) {
         let (peers, name) = match &line.what {
-            What::Clocks(clocks) => (clocks.keys().copied().collect(), None),
-            What::Fact(Fact::PeerLost { peer, name, .. } | Fact::PeerBack { peer, name, .. }) => {
+            RecordedEvent::Clocks(clocks) => (clocks.keys().copied().collect(), None),
+            RecordedEvent::Fact(Fact::PeerLost { peer, name, .. } | Fact::PeerBack { peer, name, .. }) => {
                 (vec![*peer], Some(name))
             }
-            What::Fact(Fact::RoundFailed { with: peer, .. } | Fact::Merged { from: peer, .. }) => (vec![*peer], None),
+            RecordedEvent::Fact(Fact::RoundFailed { with: peer, .. } | Fact::Merged { from: peer, .. }) => {
+                (vec![*peer], None)
+            }
             _ => continue,
         };
         for peer in peers {

@@ -52,7 +52,7 @@ pub(super) struct Links {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Sign {
+enum LinkEvidence {
     Failed,
     Lost,
     Back,
@@ -147,7 +147,7 @@ pub(super) fn infer(incident: &Incident<'_>) -> Links {
 }
 
 /// For each pair of nodes, what its ends saw, in time order. The number is the observer's position in the pair.
-fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, Sign)>> {
+fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, LinkEvidence)>> {
     let mut signs: BTreeMap<[usize; 2], Vec<_>> = BTreeMap::new();
     // Other reasons are answers of the peer, which show that the link works.
     let is_silence = |reason: &Option<Reject>| matches!(reason, None | Some(Reject::Unavailable));
@@ -159,17 +159,18 @@ fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, Sign)
                 rejected = from.map(|from| (node, from, at_ms));
                 continue;
             }
-            Fact::RoundFailed { with, reason } if is_silence(reason) => (*with, Sign::Failed),
-            Fact::PeerLost { peer, reason, .. } if is_silence(reason) => (*peer, Sign::Lost),
-            Fact::PeerBack { peer, .. } => (*peer, Sign::Back),
-            Fact::Merged { from, .. } | Fact::Learned { from, .. } => (*from, Sign::Heard),
+            Fact::RoundFailed { with, reason } if is_silence(reason) => (*with, LinkEvidence::Failed),
+            Fact::PeerLost { peer, reason, .. } if is_silence(reason) => (*peer, LinkEvidence::Lost),
+            Fact::PeerBack { peer, .. } => (*peer, LinkEvidence::Back),
+            Fact::Merged { from, .. } | Fact::Learned { from, .. } => (*from, LinkEvidence::Heard),
             _ => continue,
         };
         let is_answered =
             rejected.is_some_and(|(by, from, then_ms)| (by, from) == (node, peer) && at_ms - then_ms < 50);
-        let Some(peer) = incident.place(peer).filter(|peer| *peer != node) else { continue };
-        let is_explained = || is_answered || [node, peer].iter().any(|end| is_out(&incident.outages, *end, at_ms));
-        if matches!(sign, Sign::Failed | Sign::Lost) && is_explained() {
+        let Some(peer) = incident.index_of(peer).filter(|peer| *peer != node) else { continue };
+        let is_explained =
+            || is_answered || [node, peer].iter().any(|end| is_in_outage(&incident.outages, *end, at_ms));
+        if matches!(sign, LinkEvidence::Failed | LinkEvidence::Lost) && is_explained() {
             continue;
         }
         signs.entry([node.min(peer), node.max(peer)]).or_default().push((at_ms, usize::from(node > peer), sign));
@@ -179,7 +180,7 @@ fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, Sign)
             pair.iter().enumerate().filter_map(|(side, node)| Some((side, incident.events.get(*node)?)))
         {
             let starts = events.iter().filter(|event| event.line.is_start());
-            signs.extend(starts.map(|event| (event.at_ms, side, Sign::Started)));
+            signs.extend(starts.map(|event| (event.at_ms, side, LinkEvidence::Started)));
         }
         signs.sort_by_key(|(at_ms, ..)| *at_ms);
     }
@@ -187,7 +188,7 @@ fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, Sign)
 }
 
 /// Whether a round with this node could fail at this time because of an outage. `outages` is sorted by node and time.
-fn is_out(outages: &[Outage], node: usize, at_ms: i64) -> bool {
+fn is_in_outage(outages: &[Outage], node: usize, at_ms: i64) -> bool {
     // A node that shuts down closes its listeners before it writes its last line.
     let begun = outages.partition_point(|outage| (outage.node, outage.from_ms) <= (node, at_ms + 1000));
     outages[..begun].last().is_some_and(|outage| {
@@ -196,16 +197,16 @@ fn is_out(outages: &[Outage], node: usize, at_ms: i64) -> bool {
     })
 }
 
-fn episodes(signs: &[(i64, usize, Sign)]) -> Vec<(Episode, End)> {
+fn episodes(signs: &[(i64, usize, LinkEvidence)]) -> Vec<(Episode, End)> {
     let (mut found, mut open, mut healed_ms) = (Vec::new(), None::<Episode>, None);
     let mut contact_ms = 0;
     for &(at_ms, side, sign) in signs {
-        if !matches!(sign, Sign::Failed | Sign::Lost) {
+        if !matches!(sign, LinkEvidence::Failed | LinkEvidence::Lost) {
             contact_ms = at_ms;
         }
         let is_over = |episode: &mut Episode| !episode.is_missed() && at_ms - episode.last_failure_ms > RETRY_MS;
         found.extend(open.take_if(is_over).map(|episode| (episode, End::Unknown)));
-        if sign == Sign::Failed && healed_ms.is_none_or(|healed_ms| at_ms > healed_ms + TIMEOUT_MS) {
+        if sign == LinkEvidence::Failed && healed_ms.is_none_or(|healed_ms| at_ms > healed_ms + TIMEOUT_MS) {
             open.get_or_insert(Episode {
                 from_ms: at_ms,
                 contact_ms,
@@ -217,7 +218,7 @@ fn episodes(signs: &[(i64, usize, Sign)]) -> Vec<(Episode, End)> {
         let is_lost = episode.sides[1 - side].has_lost;
         let own = &mut episode.sides[side];
         match sign {
-            Sign::Failed => {
+            LinkEvidence::Failed => {
                 own.failures += 1;
                 own.late_failures += usize::from(is_lost);
                 episode.last_failure_ms = at_ms;
@@ -225,15 +226,15 @@ fn episodes(signs: &[(i64, usize, Sign)]) -> Vec<(Episode, End)> {
                     (side.hears, side.has_recovered) = (side.hears || side.has_heard, false);
                 }
             }
-            Sign::Lost => (own.has_lost, own.still_misses) = (true, true),
-            Sign::Started => own.still_misses = false,
-            Sign::Heard if !own.has_lost => {
+            LinkEvidence::Lost => (own.has_lost, own.still_misses) = (true, true),
+            LinkEvidence::Started => own.still_misses = false,
+            LinkEvidence::Heard if !own.has_lost => {
                 (own.has_heard, own.has_recovered) = (true, true);
                 // Both directions work, so a later failure is a separate event.
                 let is_over = |episode: &mut Episode| episode.sides.iter().all(|side| side.has_recovered);
                 found.extend(open.take_if(is_over).map(|episode| (episode, End::Unknown)));
             }
-            Sign::Heard | Sign::Back => {
+            LinkEvidence::Heard | LinkEvidence::Back => {
                 healed_ms = Some(at_ms);
                 found.extend(open.take().map(|episode| (episode, End::Contact(at_ms))));
             }

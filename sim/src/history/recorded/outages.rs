@@ -1,8 +1,8 @@
 //! Infers when each node was down or paused, and why, from its own lines and from what its peers saw.
 
 use symbolon_core::replica::Fact;
-use symbolon_core::replica::recording::What;
-use symbolon_core::state::Unconfirmed;
+use symbolon_core::replica::recording::RecordedEvent;
+use symbolon_core::state::RecoveryMark;
 
 use super::clocks::{BEAT_MS, LATE_MS};
 use super::incident::{Event, Incident};
@@ -41,7 +41,7 @@ pub(super) struct Outage {
 }
 
 /// What the other nodes recorded about one node. Each list is sorted.
-struct Witnesses {
+struct PeerEvidence {
     heard_ms: Vec<i64>,
     failed_ms: Vec<i64>,
     /// The beats of each other node.
@@ -50,11 +50,11 @@ struct Witnesses {
 
 /// The outages of all nodes that have a recording, ordered by node and then by time.
 pub(super) fn infer(incident: &Incident<'_>) -> Vec<Outage> {
-    (0..incident.events.len()).flat_map(|node| of_node(incident, node)).collect()
+    (0..incident.events.len()).flat_map(|node| infer_for_node(incident, node)).collect()
 }
 
-fn of_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
-    let (events, witnesses) = (&incident.events[node], Witnesses::of(incident, node));
+fn infer_for_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
+    let (events, witnesses) = (&incident.events[node], PeerEvidence::of(incident, node));
     let (Some(first), Some(last)) = (events.first(), events.last()) else { return Vec::new() };
     let mut found = Vec::new();
     let mut add = |cause, from_ms, to_ms| found.push(Outage { node, cause, from_ms, to_ms });
@@ -68,7 +68,7 @@ fn of_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
         if event.line.is_start() && at > 0 {
             let (cause, from_ms) = match failed_ms.take() {
                 Some(failed_ms) => (Cause::DiskFailure, failed_ms),
-                None if before.line.what == What::Stopped => (Cause::Stop, before.at_ms),
+                None if before.line.what == RecordedEvent::Stopped => (Cause::Stop, before.at_ms),
                 None => (Cause::Crash, witnesses.last_alive(before.at_ms, event.at_ms)),
             };
             let lost = std::mem::take(&mut is_unsound).then_some(Cause::LostDatabase);
@@ -77,10 +77,10 @@ fn of_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
             add(Cause::Pause, from_ms, Some(event.at_ms));
         }
         match &event.line.what {
-            What::Fact(Fact::StoreFailed { .. }) => failed_ms = failed_ms.or(Some(event.at_ms)),
-            What::Fact(Fact::Unsound) => is_unsound = true,
-            What::Recording(head) => digest = Some(&*head.digest),
-            What::Digest(changed) => digest = Some(changed),
+            RecordedEvent::Fact(Fact::StoreFailed { .. }) => failed_ms = failed_ms.or(Some(event.at_ms)),
+            RecordedEvent::Fact(Fact::Unsound) => is_unsound = true,
+            RecordedEvent::Recording(head) => digest = Some(&*head.digest),
+            RecordedEvent::Digest(changed) => digest = Some(changed),
             _ => {}
         }
     }
@@ -88,7 +88,7 @@ fn of_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
     let silent_ms = incident.end_ms - last.at_ms;
     match failed_ms {
         Some(failed_ms) => add(Cause::DiskFailure, failed_ms, None),
-        None if last.line.what == What::Stopped => add(Cause::Stop, last.at_ms, None),
+        None if last.line.what == RecordedEvent::Stopped => add(Cause::Stop, last.at_ms, None),
         None if is_missed && silent_ms > BEAT_MS + LATE_MS => {
             add(Cause::Crash, witnesses.last_alive(last.at_ms, incident.end_ms), None);
         }
@@ -99,7 +99,7 @@ fn of_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
 }
 
 /// The start of the pause between two lines of one process, if there was one.
-fn pause_before(before: &Event<'_>, event: &Event<'_>, witnesses: &Witnesses) -> Option<i64> {
+fn pause_before(before: &Event<'_>, event: &Event<'_>, witnesses: &PeerEvidence) -> Option<i64> {
     if let Some(paused_ms) = event.line.paused_ms() {
         return Some((event.at_ms - paused_ms).max(before.at_ms));
     }
@@ -113,11 +113,11 @@ fn pause_before(before: &Event<'_>, event: &Event<'_>, witnesses: &Witnesses) ->
 
 /// How the database was replaced before the start at `events[start]`. `former` is its digest before the outage.
 fn replaced_database(events: &[Event<'_>], start: usize, former: Option<&str>) -> Option<Cause> {
-    let What::Recording(head) = &events[start].line.what else { return None };
+    let RecordedEvent::Recording(head) = &events[start].line.what else { return None };
     let is_changed = former != Some(&*head.digest);
     let process = events[start + 1..].iter().take_while(|event| !event.line.is_start());
     process.into_iter().find_map(|event| match event.line.fact()? {
-        Fact::Booted { cells: 0, .. } | Fact::Unconfirmed { cause: Unconfirmed::Lost, .. } if is_changed => {
+        Fact::Booted { cells: 0, .. } | Fact::Unconfirmed { cause: RecoveryMark::Lost, .. } if is_changed => {
             Some(Cause::LostDatabase)
         }
         Fact::PutBack { made, .. } => {
@@ -126,8 +126,8 @@ fn replaced_database(events: &[Event<'_>], start: usize, former: Option<&str>) -
         }
         Fact::Restored { .. } if is_changed => {
             let had_digest = |earlier: &&Event<'_>| match &earlier.line.what {
-                What::Digest(digest) => *digest == head.digest,
-                What::Recording(earlier) => earlier.digest == head.digest,
+                RecordedEvent::Digest(digest) => *digest == head.digest,
+                RecordedEvent::Recording(earlier) => earlier.digest == head.digest,
                 _ => false,
             };
             // A change is recorded at the same time as its digest, and its step needs a moment to complete.
@@ -138,10 +138,10 @@ fn replaced_database(events: &[Event<'_>], start: usize, former: Option<&str>) -
     })
 }
 
-impl Witnesses {
-    fn of(incident: &Incident<'_>, node: usize) -> Witnesses {
+impl PeerEvidence {
+    fn of(incident: &Incident<'_>, node: usize) -> PeerEvidence {
         let (mut heard_ms, mut failed_ms) = (Vec::new(), Vec::new());
-        let is_node = |id| incident.place(id) == Some(node);
+        let is_node = |id| incident.index_of(id) == Some(node);
         for (at_ms, _, fact) in incident.facts_without_join_failures() {
             match fact {
                 Fact::Merged { from, .. } | Fact::Learned { from, .. } if is_node(*from) => heard_ms.push(at_ms),
@@ -154,12 +154,12 @@ impl Witnesses {
         let beats = |events: &Vec<Event<'_>>| {
             events
                 .iter()
-                .filter(|event| matches!(event.line.what, What::Clocks(_)))
+                .filter(|event| matches!(event.line.what, RecordedEvent::Clocks(_)))
                 .map(|event| event.at_ms)
                 .collect()
         };
         let others = incident.events.iter().enumerate().filter(|(other, _)| *other != node);
-        Witnesses { heard_ms, failed_ms, beats_ms: others.map(|(_, events)| beats(events)).collect() }
+        PeerEvidence { heard_ms, failed_ms, beats_ms: others.map(|(_, events)| beats(events)).collect() }
     }
 
     /// The last time at which the node is known to have run, in a gap between two of its lines.

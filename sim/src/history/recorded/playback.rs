@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use symbolon_core::replica::Fact;
-use symbolon_core::replica::recording::What;
-use symbolon_engine::report::words;
+use symbolon_core::replica::recording::RecordedEvent;
+use symbolon_engine::report::describe;
 
 use super::incident::{Event, Incident, Window};
 use super::outages::{Cause, Outage};
-use crate::history::{History, Kind, MOST, Recorder, Weight};
+use crate::history::{History, HistoryEvent, MAX_ENTRIES, Recorder, Severity};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -28,8 +28,8 @@ impl Incident<'_> {
     /// One line of text for each node but the first, which states how far its clock was from the first node's.
     pub fn clocks(&self) -> Vec<String> {
         let has_measured = |node: usize, peer: usize| {
-            let is_peer = |id| self.place(id) == Some(peer);
-            let measures = |what: &What| matches!(what, What::Clocks(clocks) if clocks.keys().copied().any(is_peer));
+            let is_peer = |id| self.index_of(id) == Some(peer);
+            let measures = |what: &RecordedEvent| matches!(what, RecordedEvent::Clocks(clocks) if clocks.keys().copied().any(is_peer));
             self.events[node].iter().any(|event| measures(&event.line.what))
         };
         let line = |node: usize| {
@@ -53,7 +53,7 @@ impl Incident<'_> {
         moments.retain(|(at_ms, _)| *at_ms <= to_ms);
         let wanted = moments.partition_point(|(at_ms, _)| *at_ms < from_ms);
         // Each moment makes at most three history entries.
-        let first = wanted.max(moments.len().saturating_sub(MOST / 3));
+        let first = wanted.max(moments.len().saturating_sub(MAX_ENTRIES / 3));
         let since_ms = moments.get(first).map_or(from_ms, |(at_ms, _)| *at_ms);
         let (names, ids) = self.nodes.iter().cloned().unzip();
         let recorder = Recorder::new(names, ids, None);
@@ -63,8 +63,8 @@ impl Incident<'_> {
         let mut lasting = BTreeMap::new();
         for (_, moment) in &moments[..first] {
             match *moment {
-                Moment::Line(node, event) => player.recorder.holds(node, digest(&event.line.what)),
-                Moment::BreakOff(node) => player.recorder.holds(node, Some(None)),
+                Moment::Line(node, event) => player.recorder.set_digest(node, digest(&event.line.what)),
+                Moment::BreakOff(node) => player.recorder.set_digest(node, Some(None)),
                 Moment::Paused(node) => drop(lasting.insert((false, node), *moment)),
                 Moment::Resumed(node) => drop(lasting.remove(&(false, node))),
                 Moment::Cut(cut) => drop(lasting.insert((true, cut), *moment)),
@@ -109,12 +109,12 @@ impl Incident<'_> {
 }
 
 /// The digest of a node's state after a recorded line, or `Some(None)` if the node is down. Most lines have no digest.
-fn digest(what: &What) -> Option<Option<&str>> {
+fn digest(what: &RecordedEvent) -> Option<Option<&str>> {
     match what {
-        What::Recording(head) => Some(Some(&head.digest)),
-        What::Digest(digest) => Some(Some(digest)),
-        What::Stopped => Some(None),
-        What::Fact(_) | What::Clocks(_) => None,
+        RecordedEvent::Recording(head) => Some(Some(&head.digest)),
+        RecordedEvent::Digest(digest) => Some(Some(digest)),
+        RecordedEvent::Stopped => Some(None),
+        RecordedEvent::Fact(_) | RecordedEvent::Clocks(_) => None,
     }
 }
 
@@ -151,7 +151,7 @@ impl Player<'_> {
     fn begin_day(&mut self, at_ms: i64) {
         if self.day.replace(at_ms / DAY_MS) != self.day {
             let title = super::utc(at_ms).split(' ').next().unwrap_or_default().to_owned();
-            self.recorder.entry(None, Kind::Scene { title });
+            self.recorder.entry(None, HistoryEvent::Scene { title });
         }
     }
 
@@ -159,48 +159,52 @@ impl Player<'_> {
         match moment {
             Moment::Line(node, event) => self.line(node, event),
             Moment::BreakOff(node) if self.recorder.is_up(node) => {
-                self.recorder.holds(node, Some(None));
+                self.recorder.set_digest(node, Some(None));
                 let what = "recording ends unexpectedly".into();
-                self.recorder.entry(Some(node), Kind::Noted { what, weight: Weight::Alarm });
+                self.recorder.entry(Some(node), HistoryEvent::Noted { what, weight: Severity::Alarm });
             }
             Moment::BreakOff(_) => {}
-            Moment::Paused(node) => self.recorder.entry(Some(node), Kind::Paused),
-            Moment::Resumed(node) => self.recorder.entry(Some(node), Kind::Resumed),
+            Moment::Paused(node) => self.recorder.entry(Some(node), HistoryEvent::Paused),
+            Moment::Resumed(node) => self.recorder.entry(Some(node), HistoryEvent::Resumed),
             Moment::Cut(cut) => {
                 let links = self.incident.links.cuts[cut].links.iter().copied().collect();
                 self.cuts.insert(cut, self.recorder.cut(None, links));
             }
-            Moment::Healed(cut) => self.recorder.mended(self.cuts.remove(&cut)),
+            Moment::Healed(cut) => self.recorder.healed(self.cuts.remove(&cut)),
         }
     }
 
     fn line(&mut self, node: usize, event: &Event<'_>) {
         let what = &event.line.what;
-        if *what == What::Stopped {
+        if *what == RecordedEvent::Stopped {
             return self.recorder.down(node);
         }
-        self.recorder.holds(node, digest(what));
+        self.recorder.set_digest(node, digest(what));
         match what {
-            What::Recording(head) if !head.goes_on => {
+            RecordedEvent::Recording(head) if !head.goes_on => {
                 let ended = |outage: &&Outage| outage.node == node && outage.to_ms == Some(event.at_ms);
                 let cause = self.incident.outages.iter().find(ended).map(|outage| outage.cause);
                 let kept = !matches!(cause, Some(Cause::LostDatabase | Cause::Restore { .. }));
-                self.recorder.entry(Some(node), Kind::Up { kept });
+                self.recorder.entry(Some(node), HistoryEvent::Up { kept });
             }
-            What::Fact(Fact::PeerLost { name, reason, silent_ms, .. }) => {
+            RecordedEvent::Fact(Fact::PeerLost { name, reason, silent_ms, .. }) => {
                 let why = reason.map_or(String::new(), |reason| format!(" (rejected: {})", reason.name()));
-                self.note(node, format!("{name} is unreachable{why}; no message for {}", words::span(*silent_ms)));
+                self.note(node, format!("{name} is unreachable{why}; no message for {}", describe::span(*silent_ms)));
             }
-            What::Fact(Fact::PeerBack { name, away_ms, .. }) => {
-                self.note(node, format!("{name} is reachable again after {}", words::span(*away_ms)));
+            RecordedEvent::Fact(Fact::PeerBack { name, away_ms, .. }) => {
+                self.note(node, format!("{name} is reachable again after {}", describe::span(*away_ms)));
             }
-            What::Fact(fact) => match title(fact) {
+            RecordedEvent::Fact(fact) => match title(fact) {
                 Some(what) => {
-                    self.recorder.entry(Some(node), Kind::Changed { what: what.into(), step: None, routine: false });
+                    self.recorder
+                        .entry(Some(node), HistoryEvent::Changed { what: what.into(), step: None, routine: false });
                 }
                 None => self.recorder.fact(node, fact),
             },
-            What::Recording(_) | What::Digest(_) | What::Clocks(_) | What::Stopped => {}
+            RecordedEvent::Recording(_)
+            | RecordedEvent::Digest(_)
+            | RecordedEvent::Clocks(_)
+            | RecordedEvent::Stopped => {}
         }
         if std::mem::replace(&mut self.clocks[node], event.offset_ms) != event.offset_ms {
             self.recorder.clock(node, event.offset_ms, true);
@@ -208,6 +212,6 @@ impl Player<'_> {
     }
 
     fn note(&mut self, node: usize, what: String) {
-        self.recorder.entry(Some(node), Kind::Noted { what, weight: Weight::News });
+        self.recorder.entry(Some(node), HistoryEvent::Noted { what, weight: Severity::News });
     }
 }

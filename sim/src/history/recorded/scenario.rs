@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use symbolon_core::replica::Fact;
-use symbolon_engine::report::words;
+use symbolon_engine::report::describe;
 
 use super::changes::recipe_for;
 use super::incident::{Incident, Window};
 use super::outages::{Cause, Outage};
 use super::schedule::Schedule;
 use super::utc;
-use crate::plan::{Shift, Span};
+use crate::plan::{ClockShift, Span};
 
 /// The most fault steps in a scenario; the latest are kept.
 const MAX_FAULTS: usize = 500;
@@ -108,7 +108,7 @@ impl Converter<'_> {
             return None;
         }
         let length =
-            to_ms.map_or("until the end of the recordings".into(), |to_ms| words::span(to_ms.abs_diff(from_ms)));
+            to_ms.map_or("until the end of the recordings".into(), |to_ms| describe::span(to_ms.abs_diff(from_ms)));
         let (comment, to_ms) =
             (format!("{}: {what}, {length}", utc(from_ms)), to_ms.filter(|to_ms| *to_ms <= self.to_ms));
         Some(Step { at_ms: from_ms.max(self.from_ms), to_ms, comment, ..Step::default() })
@@ -215,7 +215,7 @@ impl Converter<'_> {
                 stepped_ms = by_ms;
                 let at_ms = event.at_ms.max(self.from_ms);
                 let comment = format!("{}: the clock's offset is {:+} ms", utc(at_ms), event.offset_ms);
-                let action = format!("step-clock = \"{}\"", Shift(by_ms));
+                let action = format!("step-clock = \"{}\"", ClockShift(by_ms));
                 self.steps.push(Step { at_ms, nudge_ms: 1, to_ms: None, on: vec![node], action, comment });
             }
         }
@@ -376,7 +376,7 @@ impl Converter<'_> {
             span(until_ms)
         );
         for (node, offset_ms) in &self.offsets {
-            let _ = write!(text, "\n[clocks.{}]\noffset = \"{}\"\n", name(*node), Shift(*offset_ms));
+            let _ = write!(text, "\n[clocks.{}]\noffset = \"{}\"\n", name(*node), ClockShift(*offset_ms));
         }
         text
     }

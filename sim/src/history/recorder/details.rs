@@ -7,11 +7,11 @@ use std::sync::Arc;
 use serde_json::Value;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::replica::{Fact, Row};
-use symbolon_core::state::{Client, Member};
+use symbolon_core::state::{Client, CollectionValue};
 use symbolon_engine::history::{Details, Moment, WriteOutcome};
 
 use super::Recorder;
-use crate::history::Place;
+use crate::history::Index;
 use crate::model::batch;
 
 /// The maximum length in characters of a field of a node's state, and of the description of a write.
@@ -30,13 +30,13 @@ pub(super) struct Inspector {
     /// attributes writes to steps by their time, and may therefore give a client the name from a concurrent step.
     pub clients: BTreeMap<Arc<str>, String>,
     /// The operations that await a response, by the number of their call.
-    operations: BTreeMap<u64, Place>,
+    operations: BTreeMap<u64, Index>,
 }
 
 #[derive(Default)]
 pub(super) struct InspectedNode {
     /// The pending writes, oldest first.
-    pending: VecDeque<Place>,
+    pending: VecDeque<Index>,
     /// True if a write has failed in this incarnation. The disk then rejects all later ones.
     has_failed_write: bool,
     /// The peers that this incarnation has reported as unreachable.
@@ -57,7 +57,7 @@ impl Recorder {
 
     /// The inspector with the present moment, if details are recorded.
     fn inspecting(&mut self) -> Option<(&mut Inspector, Moment)> {
-        let (inspector, now) = (self.inspector.as_mut()?, self.book.moment());
+        let (inspector, now) = (self.inspector.as_mut()?, self.writer.moment());
         // Turmoil runs its hosts one after the other within a step of time, so their timestamps overlap.
         inspector.latest_ms = inspector.latest_ms.max(now.at_ms);
         let now = Moment { at_ms: inspector.latest_ms, ..now };
@@ -101,7 +101,7 @@ impl Recorder {
     }
 
     pub(super) fn inspect_write(&mut self, node: usize, rows: &[Row]) {
-        if let Some(inspector) = self.inspector.as_mut().filter(|_| self.patience_ms > 0) {
+        if let Some(inspector) = self.inspector.as_mut().filter(|_| self.attribution_ms > 0) {
             for (key, cell) in batch::cells(rows).filter(|(key, _)| key.collection == Client::COLLECTION) {
                 if let Some(client) = cell.siblings().find_map(|sibling| sibling.value.read::<Client>()) {
                     inspector.clients.entry(key.id).or_insert_with(|| format!("client {}", client.name));
@@ -116,7 +116,7 @@ impl Recorder {
         }
     }
 
-    fn begin_write(&mut self, node: usize, rows: &[Row], describe: super::rows::Describe) -> Option<Place> {
+    fn begin_write(&mut self, node: usize, rows: &[Row], describe: super::rows::Describe) -> Option<Index> {
         self.inspector.as_ref()?;
         let (what, about) = describe(self, node, rows);
         let (inspector, now) = self.inspecting()?;
@@ -179,7 +179,7 @@ impl Recorder {
         self.forget_operation(number);
     }
 
-    fn forget_operation(&mut self, number: u64) -> Option<Place> {
+    fn forget_operation(&mut self, number: u64) -> Option<Index> {
         self.inspector.as_mut()?.operations.remove(&number)
     }
 }

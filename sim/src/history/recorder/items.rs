@@ -1,22 +1,22 @@
-//! Records the items that spread from node to node: how they are made, come to be held, and are lost with a disk.
+//! Records replicated items: when they are created, when each node receives them, and when they are lost with a disk.
 
 use std::sync::Arc;
 
 use symbolon_core::crdt::{Dot, MAX_SEQ};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{
-    AppRule, CellId, Client, ClientSecret, Collection, EntryId, EntryKind, ExchangeRule, Group, KeyStage, Member,
-    NodeRecord, Scope, Subject, Value, View, WrappingKeyMeta, status,
+    AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, CutoffSubject, EntryId, EntryKind,
+    ExchangeRule, Group, KeyStage, NodeRecord, Scope, Value, View, WrappingKeyMeta, status,
 };
 use symbolon_core::wire::row;
 
 use super::Recorder;
-use super::facts::{CHANGES, ENTRIES};
-use crate::history::carried::{Spreading, entries};
-use crate::history::{Item, Kind, Place, names};
+use super::facts::{CELL_CHANNEL, ENTRY_CHANNEL};
+use crate::history::frames::{ItemId, entries};
+use crate::history::{HistoryEvent, Index, ReplicatedItem, names};
 use crate::model::batch;
 
-pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
+pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
     let id = recorder.ids[node];
     for (key, cell) in batch::cells(rows) {
         for op in cell.ops().iter().filter(|op| op.dot.replica.node == id) {
@@ -24,9 +24,9 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
             if recorder.inspector.is_some() {
                 recorder.cell_subjects.insert(key.clone(), about);
             }
-            if !recorder.known.contains_key(&Spreading::Op(op.dot)) {
-                let what = recorder.done(|name| deed(name, &key, op.value.as_ref()), about);
-                recorder.make(node, Spreading::Op(op.dot), what, vec![about]);
+            if !recorder.known.contains_key(&ItemId::Op(op.dot)) {
+                let what = recorder.describe_change(|name| describe_op(name, &key, op.value.as_ref()), about);
+                recorder.add_item(node, ItemId::Op(op.dot), what, vec![about]);
             }
         }
     }
@@ -39,8 +39,8 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
         }
         let entry = EntryId::new(kind, entry);
         // A cutoff's value also contains dots that other nodes wrote. Only the dots of this node are new items.
-        let is_own = |one: &Spreading| match one {
-            Spreading::Entry(_, Some(name)) => name.replica.node == id,
+        let is_own = |one: &ItemId| match one {
+            ItemId::Entry(_, Some(name)) => name.replica.node == id,
             _ => true,
         };
         for one in entries(entry, &value).into_iter().filter(is_own) {
@@ -49,8 +49,8 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
                 let name = recorder.names.name(about).to_owned();
                 recorder.names.replace(&format!("{entry:?}"), &name);
                 let verb = if kind == EntryKind::LISTED { "update" } else { "end" };
-                let what = recorder.done(|name| format!("{verb} {name}"), about);
-                recorder.make(node, one, what, vec![about]);
+                let what = recorder.describe_change(|name| format!("{verb} {name}"), about);
+                recorder.add_item(node, one, what, vec![about]);
             }
         }
     }
@@ -69,101 +69,110 @@ impl Recorder {
         let empty = symbolon_core::crdt::VersionVector::new();
         let held = before.as_ref().map_or(&empty, |before| before.cells.vector());
         let mut gained = Vec::new();
-        let history = &self.book.history;
-        let exists = |item: &Place| (0..self.ids.len()).any(|at| history.items[*item].is_held(at, Place::MAX));
+        let history = &self.writer.history;
+        let exists = |item: &Index| (0..self.ids.len()).any(|at| history.items[*item].is_held(at, Index::MAX));
         for (replica, seq) in view.cells.vector().changes_since(held) {
-            let op = |seq| Spreading::Op(Dot { replica, seq });
+            let op = |seq| ItemId::Op(Dot { replica, seq });
             let ops = self.known.range(op(held.get(replica) + 1)..).take_while(|(one, _)| **one <= op(seq));
             // The vector of a closed incarnation also covers the changes that were lost with it.
             gained.extend(ops.map(|(_, item)| *item).filter(|item| seq < MAX_SEQ || exists(item)));
         }
         let is_new = |id: &EntryId, value| before.as_ref().is_none_or(|before| before.entries.get(id) != Some(value));
-        let news = view.entries.iter().filter(|(_, id, value)| is_new(id, value));
-        let news = news.flat_map(|(_, id, value)| entries(*id, value));
-        gained.extend(news.flat_map(|one| self.items_in(one)));
+        let updated = view.entries.iter().filter(|(_, id, value)| is_new(id, value));
+        let updated = updated.flat_map(|(_, id, value)| entries(*id, value));
+        gained.extend(updated.flat_map(|one| self.items_in(one)));
         for record in view.nodes.values() {
             let version = before.as_ref().and_then(|before| Some(before.nodes.get(&record.node)?.version));
             if version != Some(record.version) {
-                gained.extend(self.known.get(&Spreading::Record(record.node, record.version)).copied());
+                gained.extend(self.known.get(&ItemId::Record(record.node, record.version)).copied());
             }
         }
         self.nodes[node].unattributed.clear();
         for item in gained {
-            if !self.book.history.items[item].is_held(node, self.book.history.entries.len()) {
-                self.hold(node, item, true);
+            if !self.writer.history.items[item].is_held(node, self.writer.history.entries.len()) {
+                self.record_item_event(node, item, true);
                 self.nodes[node].fresh.push(item);
                 self.nodes[node].unattributed.push(item);
             }
         }
-        self.book.holds(node, Some(state(view)));
+        self.writer.set_state(node, Some(state_hash(view)));
         self.inspect_state(node);
     }
 
     /// The recorded items that a node has once it has this one.
-    pub(super) fn items_in(&self, one: Spreading) -> impl Iterator<Item = Place> + '_ {
+    pub(super) fn items_in(&self, one: ItemId) -> impl Iterator<Item = Index> + '_ {
         self.known.range(one.covered()).map(|(_, item)| *item)
     }
 
     /// Records the items that a node held before a restart, and that are missing from its disk.
-    pub(super) fn lose(&mut self, node: usize, view: &View) {
-        let here = self.book.history.entries.len();
-        let holds = |one: &Spreading| match one {
-            Spreading::Op(dot) => view.cells.vector().knows(*dot),
-            Spreading::Entry(id, _) => view
+    pub(super) fn record_lost_items(&mut self, node: usize, view: &View) {
+        let here = self.writer.history.entries.len();
+        let holds = |one: &ItemId| match one {
+            ItemId::Op(dot) => view.cells.vector().knows(*dot),
+            ItemId::Entry(id, _) => view
                 .entries
                 .get(id)
                 .is_some_and(|value| entries(*id, value).iter().any(|held| held.covered().contains(one))),
-            Spreading::Record(node, version) => view.nodes.get(node).is_some_and(|record| record.version >= *version),
+            ItemId::Record(node, version) => view.nodes.get(node).is_some_and(|record| record.version >= *version),
         };
         let gone = self
             .known
             .iter()
-            .filter(|(one, item)| self.book.history.items[**item].is_held(node, here) && !holds(one));
-        let gone: Vec<Place> = gone.map(|(_, item)| *item).collect();
-        gone.into_iter().for_each(|item| self.hold(node, item, false));
+            .filter(|(one, item)| self.writer.history.items[**item].is_held(node, here) && !holds(one));
+        let gone: Vec<Index> = gone.map(|(_, item)| *item).collect();
+        gone.into_iter().for_each(|item| self.record_item_event(node, item, false));
     }
 
     /// Records that a hostile member claims a change of this node which the node never made.
     pub fn lied(&mut self, node: usize, dot: Dot, key: &CellId) {
-        if !self.known.contains_key(&Spreading::Op(dot)) {
+        if !self.known.contains_key(&ItemId::Op(dot)) {
             let about = self.cell_subject(key);
             let what = format!("forge a change to {}", self.names.name(about));
-            self.make(node, Spreading::Op(dot), what, vec![about]);
+            self.add_item(node, ItemId::Op(dot), what, vec![about]);
         }
     }
 
-    fn make(&mut self, author: usize, name: Spreading, what: String, about: Vec<Place>) {
-        let is_record = matches!(name, Spreading::Record(..));
-        let way = if matches!(name, Spreading::Entry(..)) { ENTRIES } else { CHANGES };
-        let (at_ms, step) = (self.book.now_ms, self.step);
-        let place = self.book.history.items.len();
-        if let Spreading::Op(dot) = name {
-            self.names.item(dot.to_string(), place, format!("“{what}” from {}", self.book.history.node(author)));
+    fn add_item(&mut self, author: usize, name: ItemId, what: String, about: Vec<Index>) {
+        let is_record = matches!(name, ItemId::Record(..));
+        let way = if matches!(name, ItemId::Entry(..)) { ENTRY_CHANNEL } else { CELL_CHANNEL };
+        let (at_ms, step) = (self.writer.now_ms, self.step);
+        let index = self.writer.history.items.len();
+        if let ItemId::Op(dot) = name {
+            self.names.item(dot.to_string(), index, format!("“{what}” from {}", self.writer.history.node(author)));
         }
-        self.known.insert(name, place);
-        self.book.history.items.push(Item { author, at_ms, step, what, is_record, way, about, spread: Vec::new() });
+        self.known.insert(name, index);
+        self.writer.history.items.push(ReplicatedItem {
+            author,
+            at_ms,
+            step,
+            what,
+            is_record,
+            way,
+            about,
+            spread: Vec::new(),
+        });
     }
 
     /// Describes a change by the title of the current step. If there is no such step, `found` makes a description from
     /// the name of the subject.
-    fn done(&self, found: impl FnOnce(&str) -> String, about: Place) -> String {
-        match self.step.and_then(|step| self.book.history.entries.get(step)).map(|entry| &entry.kind) {
-            Some(Kind::Step { title, .. }) => title.clone(),
+    fn describe_change(&self, found: impl FnOnce(&str) -> String, about: Index) -> String {
+        match self.step.and_then(|step| self.writer.history.entries.get(step)).map(|entry| &entry.kind) {
+            Some(HistoryEvent::Step { title, .. }) => title.clone(),
             _ => found(self.names.name(about)),
         }
     }
 
     /// The subject of the current step that is of this kind.
     fn step_subject(&self, kind: &str) -> Option<String> {
-        let entry = self.book.history.entries.get(self.step?)?;
-        entry.about.iter().map(|place| self.names.name(*place)).find(|name| name.starts_with(kind)).map(str::to_owned)
+        let entry = self.writer.history.entries.get(self.step?)?;
+        entry.about.iter().map(|index| self.names.name(*index)).find(|name| name.starts_with(kind)).map(str::to_owned)
     }
 
-    fn cell_subject(&mut self, key: &CellId) -> Place {
+    fn cell_subject(&mut self, key: &CellId) -> Index {
         if let Some(user) = names::user(key) {
             return self.names.bind(&format!("users/{user}"), &format!("user {user}"));
         }
-        const OF_CLIENTS: [Collection; 5] = [
+        const CLIENT_COLLECTIONS: [Collection; 5] = [
             Client::COLLECTION,
             ClientSecret::COLLECTION,
             AppRule::COLLECTION,
@@ -173,7 +182,7 @@ impl Recorder {
         let is_named = key.id.bytes().all(|byte| byte.is_ascii_lowercase());
         match key.collection {
             // An id that an administrator chose is its own name.
-            _ if is_named && OF_CLIENTS.contains(&key.collection) => {
+            _ if is_named && CLIENT_COLLECTIONS.contains(&key.collection) => {
                 self.names.subject(&format!("client {}", key.id))
             }
             Client::COLLECTION | ClientSecret::COLLECTION | status::CLIENTS => self.subject_of("client", &key.id),
@@ -186,7 +195,7 @@ impl Recorder {
         }
     }
 
-    fn entry_subject(&mut self, id: EntryId) -> Place {
+    fn entry_subject(&mut self, id: EntryId) -> Index {
         let kind = match id.kind {
             EntryKind::TOKEN => "token",
             EntryKind::SESSION => "session",
@@ -198,11 +207,11 @@ impl Recorder {
             EntryKind::PUSHED => return self.names.subject("a pushed request"),
             EntryKind::USED_FACTOR => return self.names.subject("a used factor"),
             EntryKind::LISTED => return self.names.subject("a list of sessions"),
-            _ if id == Subject::Everybody.entry() => return self.names.subject("all users"),
+            _ if id == CutoffSubject::Everybody.entry() => return self.names.subject("all users"),
             _ => {
                 let ends = |known: &str| match known.strip_prefix("users/") {
-                    Some(user) => Subject::User(user).entry() == id,
-                    None => Subject::Client(known).entry() == id,
+                    Some(user) => CutoffSubject::User(user).entry() == id,
+                    None => CutoffSubject::Client(known).entry() == id,
                 };
                 return self.names.find(ends).unwrap_or_else(|| self.names.subject("an unnamed object"));
             }
@@ -211,7 +220,7 @@ impl Recorder {
     }
 
     /// The subject of an id. A new id takes the name that the current step uses for it.
-    fn subject_of(&mut self, kind: &str, id: &str) -> Place {
+    fn subject_of(&mut self, kind: &str, id: &str) -> Index {
         match (self.names.known(id), self.step_subject(kind)) {
             (None, Some(name)) => self.names.bind(id, &name),
             _ => self.names.of(kind, id),
@@ -219,25 +228,25 @@ impl Recorder {
     }
 
     fn wrote_record(&mut self, node: usize, record: &NodeRecord) {
-        let name = Spreading::Record(record.node, record.version);
+        let name = ItemId::Record(record.node, record.version);
         if self.known.contains_key(&name) {
             return;
         }
-        let keys: Vec<(Place, KeyStage)> =
+        let keys: Vec<(Index, KeyStage)> =
             record.token_keys.iter().map(|key| (self.own_key(node, &key.kid), key.stage)).collect();
-        let told: Vec<String> = keys
+        let labels: Vec<String> = keys
             .iter()
-            .map(|(place, stage)| format!("{} {}", self.names.name(*place), names::stage(*stage)))
+            .map(|(index, stage)| format!("{} {}", self.names.name(*index), names::stage(*stage)))
             .collect();
-        let what = match told.len() {
+        let what = match labels.len() {
             0 => "publish a record without keys".to_owned(),
-            _ => format!("publish a record with {}", told.join(", ")),
+            _ => format!("publish a record with {}", labels.join(", ")),
         };
-        self.make(node, name, what, keys.into_iter().map(|(place, _)| place).collect());
+        self.add_item(node, name, what, keys.into_iter().map(|(index, _)| index).collect());
     }
 }
 
-pub(super) fn deed(name: &str, key: &CellId, value: Option<&Value>) -> String {
+pub(super) fn describe_op(name: &str, key: &CellId, value: Option<&Value>) -> String {
     let is_denial = [status::CLIENTS, status::KEYS, status::USERS].contains(&key.collection);
     match value {
         Some(value) if is_denial && *value == status::denied() => format!("deny {name}"),
@@ -248,7 +257,7 @@ pub(super) fn deed(name: &str, key: &CellId, value: Option<&Value>) -> String {
 
 /// A hash of a state. It covers everything that the expectation `converged` compares, so nodes with the same letter in a
 /// timeline meet that expectation.
-fn state(view: &View) -> [u8; 32] {
+fn state_hash(view: &View) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&view.cells.root().0);
     for (replica, seq) in view.cells.vector().iter() {

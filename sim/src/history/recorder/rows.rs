@@ -9,15 +9,15 @@ use symbolon_core::wire::row;
 
 use super::Recorder;
 use super::details::join_bounded;
-use super::items::deed;
-use crate::history::carried::{Spreading, entries};
-use crate::history::{Item, Place, names};
+use super::items::describe_op;
+use crate::history::frames::{ItemId, entries};
+use crate::history::{Index, ReplicatedItem, names};
 
 /// A function that describes rows of a node, and returns their subjects.
-pub(super) type Describe = fn(&Recorder, usize, &[Row]) -> (String, Vec<Place>);
+pub(super) type Describe = fn(&Recorder, usize, &[Row]) -> (String, Vec<Index>);
 
 /// Describes what a write adds to the durable state of a node: replicated changes first, then local data.
-pub(super) fn describe(recorder: &Recorder, node: usize, rows: &[Row]) -> (String, Vec<Place>) {
+pub(super) fn describe(recorder: &Recorder, node: usize, rows: &[Row]) -> (String, Vec<Index>) {
     let view = recorder.nodes[node].view.as_deref();
     let mut summary = Summary { recorder, node, view, parts: Vec::new(), about: BTreeSet::new() };
     for table in [Table::Cells, Table::Expiring, Table::Records, Table::Secrets, Table::Pinned, Table::Meta] {
@@ -38,7 +38,7 @@ pub(super) fn describe(recorder: &Recorder, node: usize, rows: &[Row]) -> (Strin
 }
 
 /// Describes rows that were on the disk already: cells, and entries of the version vector.
-pub(super) fn describe_stored(recorder: &Recorder, _: usize, rows: &[Row]) -> (String, Vec<Place>) {
+pub(super) fn describe_stored(recorder: &Recorder, _: usize, rows: &[Row]) -> (String, Vec<Index>) {
     let mut about = Vec::new();
     let parts = rows.iter().map(|row| match row::read_cell_key(&row.key) {
         Ok(key) if row.table == Table::Cells => {
@@ -56,7 +56,7 @@ struct Summary<'a> {
     /// The durable state of the node before the write.
     view: Option<&'a View>,
     parts: Vec<String>,
-    about: BTreeSet<Place>,
+    about: BTreeSet<Index>,
 }
 
 impl<'a> Summary<'a> {
@@ -67,21 +67,21 @@ impl<'a> Summary<'a> {
     }
 
     /// The item of the history with this id. Its subjects become subjects of the write.
-    fn item(&mut self, id: Spreading) -> Option<&'a Item> {
-        let item = &self.recorder.book.history.items[*self.recorder.known.get(&id)?];
+    fn item(&mut self, id: ItemId) -> Option<&'a ReplicatedItem> {
+        let item = &self.recorder.writer.history.items[*self.recorder.known.get(&id)?];
         self.about.extend(&item.about);
         Some(item)
     }
 
     /// Adds a change to the object `name`, by the title of its step. Where writes are attributed to steps by their
     /// time, a title that does not mention the object may belong to a concurrent step, so `derived` is used instead.
-    fn change(&mut self, item: &Item, name: &str, derived: String) {
+    fn change(&mut self, item: &ReplicatedItem, name: &str, derived: String) {
         let is_mentioned = item.what.split([' ', ':']).any(|word| name.rsplit(' ').next() == Some(word));
-        let is_reliable = item.step.is_some() && (self.recorder.patience_ms == 0 || is_mentioned);
+        let is_reliable = item.step.is_some() && (self.recorder.attribution_ms == 0 || is_mentioned);
         let what = if is_reliable { &item.what } else { &derived };
         self.add(match item.author == self.node {
             true => format!("“{what}”"),
-            false => format!("“{what}” from {}", self.recorder.book.history.node(item.author)),
+            false => format!("“{what}” from {}", self.recorder.writer.history.node(item.author)),
         });
     }
 
@@ -96,7 +96,7 @@ impl<'a> Summary<'a> {
             (Table::Secrets, None) => self.add("removal of a private key".into()),
             (Table::Pinned, _) if row::is_statement_key(&row.key) => self.add("a membership statement".into()),
             (Table::Pinned, Some(value)) => {
-                let name = row::read_pinned(value).map_or("?", |peer| self.recorder.named(peer.node));
+                let name = row::read_pinned(value).map_or("?", |peer| self.recorder.node_name(peer.node));
                 self.add(format!("pinned peer {name}"));
             }
             (Table::Pinned, None) => self.add("removal of a pinned peer".into()),
@@ -110,11 +110,11 @@ impl<'a> Summary<'a> {
 
     fn record(&mut self, key: &[u8], value: &[u8]) {
         let Ok(record) = row::read_record(value) else { return };
-        let owner = self.recorder.named(record.node);
+        let owner = self.recorder.node_name(record.node);
         if key != row::record_key(record.node) {
             return self.add(format!("a former record of {owner}"));
         }
-        let part = match self.item(Spreading::Record(record.node, record.version)) {
+        let part = match self.item(ItemId::Record(record.node, record.version)) {
             Some(item) if item.author == self.node => format!("“{}”", item.what),
             _ => format!("the record of {owner}"),
         };
@@ -129,8 +129,8 @@ impl<'a> Summary<'a> {
         let cell = value.and_then(|value| row::read_cell_row(value).ok());
         let mut is_described = false;
         for op in cell.iter().flat_map(|cell| cell.ops()).filter(is_new) {
-            if let Some(item) = self.item(Spreading::Op(op.dot)) {
-                self.change(item, name, deed(name, key, op.value.as_ref()));
+            if let Some(item) = self.item(ItemId::Op(op.dot)) {
+                self.change(item, name, describe_op(name, key, op.value.as_ref()));
                 is_described = true;
             }
         }
@@ -163,7 +163,7 @@ impl<'a> Summary<'a> {
 
 impl Recorder {
     /// The subject of a cell, if the history has one for it.
-    pub(super) fn known_subject(&self, key: &CellId) -> Option<Place> {
+    pub(super) fn known_subject(&self, key: &CellId) -> Option<Index> {
         self.cell_subjects.get(key).copied().or_else(|| self.names.known(&format!("users/{}", names::user(key)?)))
     }
 
@@ -175,7 +175,7 @@ impl Recorder {
     }
 
     /// The name of what an expiring entry is about. `item` is the entry in the history.
-    pub(super) fn entry_name(&self, kind: EntryKind, item: Option<&Item>) -> &str {
+    pub(super) fn entry_name(&self, kind: EntryKind, item: Option<&ReplicatedItem>) -> &str {
         match (kind, item.and_then(|item| item.about.first())) {
             (EntryKind::STATEMENT, _) => "a membership statement",
             (EntryKind::INVITATION, _) => "a node invitation",

@@ -11,8 +11,8 @@ use symbolon_engine::history::Fields;
 
 use super::Recorder;
 use super::details::{Inspector, join_bounded};
-use crate::history::carried::entries;
-use crate::history::{Place, names};
+use crate::history::frames::entries;
+use crate::history::{Index, names};
 
 /// The fields of a running node. Fields without a value are omitted.
 pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, view: &View) -> Fields {
@@ -78,9 +78,9 @@ impl<'a> State<'a> {
     /// An incarnation as `n2`, or as `n2#3` if it is not the first of its node.
     fn incarnation(&self, id: ReplicaId) -> String {
         match self.inspector.incarnations.get(&id) {
-            Some((node, 1)) => self.recorder.book.history.node(*node).to_owned(),
-            Some((node, number)) => format!("{}#{number}", self.recorder.book.history.node(*node)),
-            None => format!("{}#?", self.recorder.named(id.node)),
+            Some((node, 1)) => self.recorder.writer.history.node(*node).to_owned(),
+            Some((node, number)) => format!("{}#{number}", self.recorder.writer.history.node(*node)),
+            None => format!("{}#?", self.recorder.node_name(id.node)),
         }
     }
 
@@ -99,7 +99,7 @@ impl<'a> State<'a> {
     fn peers(&self) -> String {
         let (view, unreachable) = (self.view, &self.inspector.nodes[self.node].unreachable);
         let known = view.nodes.keys().chain(view.pinned.keys()).filter(|id| **id != view.identity.node);
-        let known: BTreeSet<(usize, NodeId)> = known.map(|id| (self.recorder.place(*id), *id)).collect();
+        let known: BTreeSet<(usize, NodeId)> = known.map(|id| (self.recorder.node_index(*id), *id)).collect();
         let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (peer, id) in known {
             let status = match standing(view, id) {
@@ -110,7 +110,7 @@ impl<'a> State<'a> {
                 Standing::Member if !view.nodes.contains_key(&id) => "no record yet",
                 Standing::Member => "member",
             };
-            groups.entry(status).or_default().push(self.recorder.book.history.node(peer));
+            groups.entry(status).or_default().push(self.recorder.writer.history.node(peer));
         }
         join_bounded(groups.into_iter().map(|(status, peers)| format!("{status}: {}", peers.join(" "))), "; ")
     }
@@ -135,9 +135,9 @@ impl<'a> State<'a> {
         let mut owners: BTreeMap<usize, BTreeSet<&str>> = BTreeMap::new();
         for (kid, key) in &self.view.token_keys {
             let number = self.key(kid).split(' ').next().unwrap_or_default();
-            owners.entry(self.recorder.place(key.owner)).or_default().insert(number);
+            owners.entry(self.recorder.node_index(key.owner)).or_default().insert(number);
         }
-        let history = &self.recorder.book.history;
+        let history = &self.recorder.writer.history;
         let owners = owners.into_iter().map(|(owner, keys)| (history.node(owner), Vec::from_iter(keys).join(" ")));
         join_bounded(owners.map(|(owner, keys)| format!("{owner}: {keys}")), "; ")
     }
@@ -154,7 +154,7 @@ impl<'a> State<'a> {
 
     /// All objects that have cells, the most recently changed first.
     fn objects(&self) -> Vec<Object<'a>> {
-        let mut objects: BTreeMap<Place, Object<'a>> = BTreeMap::new();
+        let mut objects: BTreeMap<Index, Object<'a>> = BTreeMap::new();
         for (key, cell) in self.view.cells.iter() {
             let latest = cell.ops().iter().map(|op| (op.hlc, op.dot)).max();
             let (Some(subject), Some(latest)) = (self.recorder.known_subject(key), latest) else { continue };
@@ -202,7 +202,7 @@ impl<'a> State<'a> {
         let (recorder, mut revoked, mut others) = (self.recorder, Vec::new(), BTreeMap::<&str, usize>::new());
         for (_, id, value) in self.view.entries.iter() {
             let item = entries(*id, value).iter().filter_map(|one| recorder.known.get(one).copied()).max();
-            let name = recorder.entry_name(id.kind, item.map(|item| &recorder.book.history.items[item]));
+            let name = recorder.entry_name(id.kind, item.map(|item| &recorder.writer.history.items[item]));
             match id.kind {
                 EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, "", name)),
                 EntryKind::CUTOFF => revoked.push((item, "cutoff for ", name)),

@@ -2,14 +2,14 @@
 
 use symbolon_core::admin::{EndListedSession, EndSessions};
 use symbolon_core::login::*;
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::oauth::RevokeConsent;
 
 use super::browser::SESSION;
 use super::sign_in::{AnswerOf, credential_json};
 use super::*;
 use crate::scripts::keys::base64url;
 
-fn recovery_codes(page: &Page) -> Codes {
+fn recovery_codes(page: &Page) -> PlainRecoveryCodes {
     let listed = page.between("<pre id=\"codes\">", "</pre>").unwrap_or_default();
     listed.lines().map(|code| code.to_owned().into()).collect()
 }
@@ -48,7 +48,7 @@ impl HttpNode {
             if page.status != 200 {
                 return Ok(None);
             }
-            Ok(Some(SetUpStarted {
+            Ok(Some(AuthenticatorSetup {
                 secret: page.between("<code>", "</code>")?.replace(' ', "").into(),
                 address: format!("otpauth:{}", page.between("otpauth:", "\"")?).into(),
                 hidden: page.form("/ui/account/authenticator/confirm")?.get("hidden").to_owned().into(),
@@ -57,7 +57,10 @@ impl HttpNode {
         self.answer(question, send).await
     }
 
-    pub(super) async fn confirm_authenticator(&self, question: &NewAuthenticator) -> AnswerOf<NewAuthenticator> {
+    pub(super) async fn confirm_authenticator(
+        &self,
+        question: &ConfirmAuthenticator,
+    ) -> AnswerOf<ConfirmAuthenticator> {
         let fields = [("hidden", question.hidden.as_str()), ("code", &question.code)];
         let request = post_form("/ui/account/authenticator/confirm", &fields);
         let send = async { Ok(self.change_account(&question.session, request).await?.as_ref().map(recovery_codes)) };
@@ -70,11 +73,14 @@ impl HttpNode {
         self.answer(question, send).await
     }
 
-    pub(super) async fn stop_second_factor(&self, question: &StopSecondFactor) -> Result<bool> {
+    pub(super) async fn stop_second_factor(&self, question: &DisableSecondFactor) -> Result<bool> {
         Ok(self.change_account(&question.session, post_form("/ui/account/second-step/stop", &[])).await?.is_some())
     }
 
-    pub(super) async fn begin_passkey(&self, question: &NewPasskey) -> AnswerOf<NewPasskey> {
+    pub(super) async fn begin_passkey(
+        &self,
+        question: &BeginPasskeyRegistration,
+    ) -> AnswerOf<BeginPasskeyRegistration> {
         let send = async {
             let request = with_json(Method::POST, "/ui/account/passkeys", &Value::Null);
             Ok(self.browse(&mut self.browser_of(question.session.sid)?, request).await?.json().ok())
@@ -124,7 +130,7 @@ impl HttpNode {
             return Ok(self.browse(&mut browser, request).await?.confirms_change());
         }
         match self.once_in(2) {
-            true => self.press(&format!("/ui/people/{user}/end"), &[("session", &sid)]).await,
+            true => self.press_button(&format!("/ui/people/{user}/end"), &[("session", &sid)]).await,
             false => self.admin_api_accepts(Method::DELETE, &format!("users/{user}/sessions/{sid}")).await,
         }
     }
@@ -137,14 +143,14 @@ impl HttpNode {
         self.act_on_user(user, "sessions", Method::DELETE, "/sessions").await
     }
 
-    pub(super) async fn revoke_consent(&self, TakeBack { user, client }: &TakeBack) -> Result<()> {
+    pub(super) async fn revoke_consent(&self, RevokeConsent { user, client }: &RevokeConsent) -> Result<()> {
         let is_done = match (self.own_browser(user), self.below(3)) {
             (Some(mut browser), _) => {
                 let request = post_form("/ui/account/apps/remove", &[("remove", client)]);
                 self.browse(&mut browser, request).await?.confirms_change()
             }
-            (None, 0) => self.press(&format!("/ui/people/{user}/end"), &[("app", client)]).await?,
-            (None, 1) => self.press(&format!("/ui/apps/{client}/people"), &[("end", user)]).await?,
+            (None, 0) => self.press_button(&format!("/ui/people/{user}/end"), &[("app", client)]).await?,
+            (None, 1) => self.press_button(&format!("/ui/apps/{client}/people"), &[("end", user)]).await?,
             (None, _) => self.admin_api_accepts(Method::DELETE, &format!("users/{user}/apps/{client}")).await?,
         };
         ensure!(is_done, "{client}'s access to {user}'s account cannot be revoked");

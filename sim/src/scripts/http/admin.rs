@@ -7,8 +7,8 @@ use symbolon_core::time::Wall;
 
 use super::sign_in::AnswerOf;
 use super::*;
+use crate::modes::ADMINS;
 use crate::scripts::keys::base64url;
-use crate::worlds::ADMINS;
 
 /// For this long after signing in, a browser may make the most powerful changes.
 pub(super) const FRESH_S: u64 = 15 * MINUTE_S;
@@ -23,7 +23,7 @@ fn with_password(mut body: Value, password: Option<&Password>) -> Value {
 }
 
 /// The names of the fields that an edit changes, in alphabetical order.
-fn edited(fields: &Value) -> Vec<&str> {
+fn edited_fields(fields: &Value) -> Vec<&str> {
     let mut names: Vec<&str> = fields.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
     names.sort_unstable();
     names
@@ -68,7 +68,7 @@ impl HttpNode {
     }
 
     /// Presses a button of the console that submits these fields. Returns whether the console confirms a change.
-    pub(super) async fn press(&self, action: &str, fields: &[(&str, &str)]) -> Result<bool> {
+    pub(super) async fn press_button(&self, action: &str, fields: &[(&str, &str)]) -> Result<bool> {
         Ok(self.browse(&mut self.console_browser().await?, post_form(action, fields)).await?.confirms_change())
     }
 
@@ -109,7 +109,7 @@ impl HttpNode {
 
     pub(super) async fn edit_user(&self, EditUser { name, profile, password }: &EditUser) -> Result<bool> {
         let path = format!("users/{name}");
-        if let (["email", "email_verified"], None, true) = (&edited(profile)[..], password, self.once_in(2)) {
+        if let (["email", "email_verified"], None, true) = (&edited_fields(profile)[..], password, self.once_in(2)) {
             let (email, is_verified) =
                 (profile["email"].as_str().unwrap_or_default(), profile["email_verified"] == true);
             // A box that was ticked for the former address does not verify the new one, so the form is saved twice.
@@ -192,7 +192,10 @@ impl HttpNode {
 
     pub(super) async fn edit_group(&self, EditGroup { name, fields }: &EditGroup) -> Result<bool> {
         // The console's form only creates groups, so the API follows if the group exists.
-        if edited(fields).is_empty() && self.once_in(2) && self.press("/ui/groups", &[("name", name)]).await? {
+        if edited_fields(fields).is_empty()
+            && self.once_in(2)
+            && self.press_button("/ui/groups", &[("name", name)]).await?
+        {
             return Ok(true);
         }
         Ok(self.admin_api(self.edit_method(), &format!("groups/{name}"), fields).await?.is_success())
@@ -205,8 +208,11 @@ impl HttpNode {
         }
     }
 
-    pub(super) async fn create_client(&self, question: &CreateGiven) -> AnswerOf<CreateGiven> {
-        let CreateGiven(client, given) = question;
+    pub(super) async fn create_client(
+        &self,
+        question: &CreateClientWithOptions,
+    ) -> AnswerOf<CreateClientWithOptions> {
+        let CreateClientWithOptions(client, given) = question;
         let mut body = json!(client);
         for (field, value) in [("client_id", given.id.as_ref()), ("client_secret", given.secret.as_deref())] {
             value.into_iter().for_each(|value| body[field] = json!(value));
@@ -217,7 +223,7 @@ impl HttpNode {
         let send = async {
             let Ok(created) = self.admin_api(Method::POST, "clients", &body).await?.json() else { return Ok(None) };
             let secret = text_in(&created, "client_secret").ok().map(Into::into);
-            Ok(Some(Created { id: text_in(&created, "client_id")?, secret }))
+            Ok(Some(NewClientCredentials { id: text_in(&created, "client_id")?, secret }))
         };
         self.answer(question, send).await
     }
@@ -232,8 +238,10 @@ impl HttpNode {
         // With "everybody" or "nobody", the administrator leaves the list of groups as the page shows it.
         let mut rule = vec![("who", who)];
         rule.extend((who == "groups").then_some(("groups", lines.as_str())));
-        match (&edited(profile)[..], self.below(3)) {
-            (["for"], 0) if who != "groups" => self.press(&format!("/ui/apps/{id}/use"), &[("for", who)]).await,
+        match (&edited_fields(profile)[..], self.below(3)) {
+            (["for"], 0) if who != "groups" => {
+                self.press_button(&format!("/ui/apps/{id}/use"), &[("for", who)]).await
+            }
             (["for"], 0 | 1) => self.save(&format!("/ui/apps/{id}/access"), &rule).await,
             (["for", "second_factor"], 0 | 1) => {
                 rule.push(("second_factor", profile["second_factor"].as_str().unwrap_or_default()));
@@ -257,7 +265,7 @@ impl HttpNode {
                 let page = self.admin_api(Method::POST, &format!("clients/{id}/secret"), &Value::Null).await?;
                 page.json().and_then(|rotated| text_in(&rotated, "client_secret"))
             };
-            Ok(secret.ok().map(|secret| Created { id: id.clone(), secret: Some(secret.into()) }))
+            Ok(secret.ok().map(|secret| NewClientCredentials { id: id.clone(), secret: Some(secret.into()) }))
         };
         self.answer(question, send).await
     }
@@ -280,27 +288,27 @@ impl HttpNode {
     pub(super) async fn set_denial(&self, SetDenial { user, client, denied, .. }: &SetDenial) -> Result<bool> {
         let (action, method) = if *denied { ("denied", Method::PUT) } else { ("allowed", Method::DELETE) };
         match self.below(3) {
-            0 if !denied => self.press(&format!("/ui/people/{user}/why"), &[("app", client)]).await,
-            0 | 1 => self.press(&format!("/ui/apps/{client}/access/{action}"), &[("user", user)]).await,
+            0 if !denied => self.press_button(&format!("/ui/people/{user}/why"), &[("app", client)]).await,
+            0 | 1 => self.press_button(&format!("/ui/apps/{client}/access/{action}"), &[("user", user)]).await,
             _ => self.admin_api_accepts(method, &format!("clients/{client}/denied/{user}")).await,
         }
     }
 
-    pub(super) async fn put_plain(&self, PutPlain { kind, id, fields }: &PutPlain) -> Result<bool> {
+    pub(super) async fn put_plain(&self, PutItem { kind, id, fields }: &PutItem) -> Result<bool> {
         if let ("scopes", Some(description), true) = (kind.name, fields["description"].as_str(), self.once_in(2)) {
-            return self.press("/ui/advanced/scopes", &[("scope", id), ("description", description)]).await;
+            return self.press_button("/ui/advanced/scopes", &[("scope", id), ("description", description)]).await;
         }
         Ok(self.admin_api(self.edit_method(), &format!("{}/{id}", kind.name), fields).await?.is_success())
     }
 
-    pub(super) async fn remove_plain(&self, RemovePlain { kind, id }: &RemovePlain) -> Result<bool> {
+    pub(super) async fn remove_plain(&self, RemoveItem { kind, id }: &RemoveItem) -> Result<bool> {
         match kind.name == "scopes" && self.once_in(2) {
-            true => self.press(&format!("/ui/advanced/scopes/{id}/delete"), &[]).await,
+            true => self.press_button(&format!("/ui/advanced/scopes/{id}/delete"), &[]).await,
             false => self.admin_api_accepts(Method::DELETE, &format!("{}/{id}", kind.name)).await,
         }
     }
 
-    pub(super) async fn end_everything(&self, _: &EndEverything) -> Result<bool> {
+    pub(super) async fn end_everything(&self, _: &RevokeEverything) -> Result<bool> {
         self.admin_api_accepts(Method::DELETE, "sessions").await
     }
 

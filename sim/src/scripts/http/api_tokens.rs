@@ -1,4 +1,4 @@
-//! API tokens over HTTP: the requests that manage them, and the errand that checks the limits of their rights.
+//! API tokens over HTTP: the requests that manage them, and a script that checks the limits of their permissions.
 
 use symbolon_core::admin::{CreateApiToken, CreatedApiToken, RevokeApiToken, SetMembership, TransferApiToken};
 use symbolon_core::login::ReadLink;
@@ -7,8 +7,8 @@ use symbolon_core::state::{TokenGrant, TokenRole};
 use super::roles::HELP_DESK;
 use super::sign_in::AnswerOf;
 use super::*;
-use crate::scripts::api_tokens::HeldToken;
-use crate::worlds::ADMINS;
+use crate::modes::ADMINS;
+use crate::scripts::api_tokens::TrackedToken;
 
 const PAGE: &str = "/ui/settings/tokens";
 
@@ -59,13 +59,19 @@ impl HttpNode {
     }
 
     /// Calls a path below `/api/admin/` with an API token.
-    pub(super) async fn call_with(&self, held: &HeldToken, method: Method, path: &str, body: &Value) -> Result<Page> {
+    pub(super) async fn call_with(
+        &self,
+        held: &TrackedToken,
+        method: Method,
+        path: &str,
+        body: &Value,
+    ) -> Result<Page> {
         let authorization = Some(format!("Bearer {}", held.token));
         self.send(HttpRequest { authorization, ..with_json(method, &format!("/api/admin/{path}"), body) }).await
     }
 
     /// Without the grant, no request may create or take over an account with a role.
-    async fn try_to_gain_a_role(&self, held: &HeldToken, admin: &str, user: &str) -> Result<()> {
+    async fn try_to_gain_a_role(&self, held: &TrackedToken, admin: &str, user: &str) -> Result<()> {
         let attempts = [
             (Method::POST, "users".to_owned(), json!({ "username": format!("new-{user}"), "groups": [ADMINS] })),
             (Method::PUT, format!("users/{user}/groups/{ADMINS}"), Value::Null),
@@ -84,7 +90,7 @@ impl HttpNode {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// A token has only the grants that it was created with, and never more rights than its owner has now.
     pub async fn use_api_token(&mut self) -> Result<()> {
         let node = self.http()?.clone();
@@ -114,7 +120,7 @@ impl Caller {
     }
 
     /// A password link ends with the revocation of the token that created it.
-    async fn revoke_link_creator(&mut self, node: &HttpNode, held: &HeldToken, user: &str) -> Result<()> {
+    async fn revoke_link_creator(&mut self, node: &HttpNode, held: &TrackedToken, user: &str) -> Result<()> {
         let made = node.call_with(held, Method::POST, &format!("users/{user}/invitation"), &Value::Null).await?;
         let address = text_in(&made.json()?, "link")?;
         let link = address.rsplit('/').next().unwrap_or_default();

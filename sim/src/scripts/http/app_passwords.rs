@@ -37,8 +37,8 @@ impl HttpNode {
         }
         let (page, path) = (format!("/ui/people/{user}/app-passwords"), format!("users/{user}/app-passwords"));
         match (id, self.once_in(2)) {
-            (Some(id), true) => self.press(&page, &[("revoke", id)]).await,
-            (None, true) => self.press(&page, &[("all", "yes")]).await,
+            (Some(id), true) => self.press_button(&page, &[("revoke", id)]).await,
+            (None, true) => self.press_button(&page, &[("all", "yes")]).await,
             (Some(id), false) => self.admin_api_accepts(Method::DELETE, &format!("{path}/{id}")).await,
             (None, false) => self.admin_api_accepts(Method::DELETE, &path).await,
         }

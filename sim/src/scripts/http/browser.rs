@@ -7,7 +7,7 @@ use super::*;
 pub(super) const SESSION: &str = "symbolon_session";
 pub(super) const TICKET: &str = "symbolon_ticket";
 pub(super) const TRUSTED: &str = "symbolon_trusted";
-pub(super) const KNOWN: &str = "symbolon_browser";
+pub(super) const KNOWN_BROWSER: &str = "symbolon_browser";
 pub(super) const LINK: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
@@ -19,7 +19,7 @@ const COOKIES: [(&str, &str, Option<u64>); 12] = [
     ("symbolon_enrollment", "Strict", Some(15 * MINUTE_S)),
     ("symbolon_enrollment_link", "Lax", Some(HOUR_S)),
     (TRUSTED, "Strict", Some(30 * DAY_S)),
-    (KNOWN, "Lax", Some(365 * DAY_S)),
+    (KNOWN_BROWSER, "Lax", Some(365 * DAY_S)),
     (LINK, "Lax", Some(HOUR_S)),
     ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
     ("symbolon_pending", "Lax", Some(DAY_S)),

@@ -1,20 +1,20 @@
-//! Errands in which pipelines apply configurations with an API token: concurrently, and after changes by an
-//! administrator.
+//! Scripts in which pipelines apply configurations with an API token, concurrently or after an administrator's
+//! changes.
 
 use symbolon_core::state::TokenRole;
 
 use super::*;
-use crate::scripts::api_tokens::HeldToken;
+use crate::scripts::api_tokens::TrackedToken;
 
 /// The fields of exported objects, by kind and name.
 type Objects = BTreeMap<(String, String), Value>;
 
 /// A pipeline with access to every running node.
 struct Pipeline {
-    /// The errand's node first.
+    /// All nodes, starting with the script's own.
     nodes: Vec<HttpNode>,
-    token: HeldToken,
-    /// The beginning of all names in this errand.
+    token: TrackedToken,
+    /// The prefix of all names in this script.
     prefix: String,
 }
 
@@ -67,8 +67,8 @@ impl Pipeline {
         Ok(steps.len())
     }
 
-    /// Waits until the nodes agree, and returns this errand's objects, which must be the same on all of them.
-    async fn agreed(&self) -> Result<Objects> {
+    /// Waits for convergence and returns this script's objects, which must be equal on all nodes.
+    async fn converged_objects(&self) -> Result<Objects> {
         self.nodes[0].rejoin().await;
         let mut all: Vec<Objects> = Vec::new();
         for node in 0..self.nodes.len() {
@@ -83,7 +83,7 @@ impl Pipeline {
         Ok(all.swap_remove(0))
     }
 
-    /// Separates the errand's node from its peers. Returns the two sides in random order, or a lone node twice.
+    /// Isolates the script's node. Returns the two sides in random order, or the same node twice if it has no peers.
     fn partition(&self) -> [usize; 2] {
         let node = &self.nodes[0];
         if self.nodes.len() == 1 {
@@ -102,7 +102,7 @@ impl Pipeline {
     }
 
     async fn expect_disabled(&self, expected: bool, after: &str) -> Result<()> {
-        let objects = self.agreed().await?;
+        let objects = self.converged_objects().await?;
         let user = fields(&objects, "user", "user")["disabled"] == true;
         let app = fields(&objects, "app", "app")["for"] == json!([]);
         let state = if expected { "disabled" } else { "enabled" };
@@ -120,9 +120,9 @@ impl Pipeline {
         for (side, own) in self.partition().into_iter().zip(["old", "new"]) {
             self.apply(side, &revision(own)).await?;
         }
-        self.agreed().await?;
+        self.converged_objects().await?;
         self.apply(0, &revision("new")).await?;
-        let objects = self.agreed().await?;
+        let objects = self.converged_objects().await?;
         let is_new = fields(&objects, "user", name)["name"] == "new"
             && fields(&objects, "app", name)["for"] == json!([self.name("new")])
             && fields(&objects, "user", "old")["disabled"] == true
@@ -138,7 +138,7 @@ fn fields<'a>(objects: &'a Objects, kind: &str, name: &str) -> &'a Value {
     objects.get(&(kind.to_owned(), name.to_owned())).unwrap_or(&Value::Null)
 }
 
-impl Caller {
+impl ScriptRunner {
     /// `None` if a member runs an older release.
     async fn pipeline(&mut self) -> Result<Option<Pipeline>> {
         let node = self.http()?.clone();
@@ -166,7 +166,7 @@ impl Caller {
         for (side, name) in pipeline.partition().into_iter().zip(["a", "b"]) {
             pipeline.apply(side, &revision(name)).await?;
         }
-        let mut expected = pipeline.agreed().await?;
+        let mut expected = pipeline.converged_objects().await?;
         ensure!(expected.len() == 6, "objects are missing after concurrent runs: {expected:?}");
         let (winner, loser) = if fields(&expected, "user", "both")["name"] == "a" { ("a", "b") } else { ("b", "a") };
         ensure!(
@@ -175,7 +175,7 @@ impl Caller {
         );
         pipeline.apply(0, &pipeline.revision(loser, &[]).with("delete")).await?;
         expected.retain(|(_, name), _| name != loser);
-        let remaining = pipeline.agreed().await?;
+        let remaining = pipeline.converged_objects().await?;
         ensure!(remaining == expected, "a configuration must delete only what it alone owns: {remaining:?}");
         pipeline.apply_two_revisions(winner).await
     }
@@ -201,7 +201,7 @@ impl Caller {
         let [applying, disabling] = pipeline.partition();
         pipeline.apply(applying, &empty).await?;
         pipeline.disable(disabling).await?;
-        pipeline.agreed().await?;
+        pipeline.converged_objects().await?;
         pipeline.apply(0, &full).await?;
         pipeline.expect_disabled(true, "an administrator disabled them on another node").await
     }

@@ -1,10 +1,10 @@
-//! An errand that fills in the console's larger forms, and reads back through the admin API what they stored.
+//! A script that submits the console's larger forms and verifies the stored values through the admin API.
 
 use super::*;
+use crate::modes::ADMINS;
+use crate::modes::client::api::basic;
 use crate::scripts::apps::GROUPS;
 use crate::scripts::request::Request;
-use crate::worlds::ADMINS;
-use crate::worlds::client::api::basic;
 
 /// The client secret that a console page shows once.
 pub(super) fn client_secret(page: &Page) -> Result<String> {
@@ -63,11 +63,12 @@ impl HttpNode {
             )
             .await?;
             match self.once_in(2) {
-                true => self.press(&format!("{page}/use"), &[("for", "nobody")]).await?,
+                true => self.press_button(&format!("{page}/use"), &[("for", "nobody")]).await?,
                 false => self.fill_in(&format!("{page}/access"), &[("who", "nobody")]).await?.confirms_change(),
             };
             self.expect_stored(&path, json!({ "for": [] })).await?;
-            self.press(&format!("{page}/use"), &[("for", if group.is_empty() { "all" } else { "former" })]).await?;
+            self.press_button(&format!("{page}/use"), &[("for", if group.is_empty() { "all" } else { "former" })])
+                .await?;
             self.expect_stored(&path, json!({ "for": rule, "second_factor": "required" })).await?;
             let empty = self.fill_in(&format!("{page}/access"), &[("who", "groups"), ("groups", "")]).await?;
             empty.expect(400).context("restricting an app to an empty list of groups")?;
@@ -118,25 +119,25 @@ impl HttpNode {
         let verified = json!({ "given_name": "Eva", "email_verified": true });
         self.edit_and_expect(&format!("{page}/edit"), &[("email_verified", "yes")], &path, verified.clone()).await?;
         self.edit_and_expect(&format!("{page}/edit"), &[("family_name", MARKUP)], &path, verified).await?;
-        self.press(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
+        self.press_button(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
         self.expect_stored(&path, json!({ "claims": { "team": ["blue"] } })).await
     }
 
     async fn create_group(&self, name: &str) -> Result<()> {
         let (path, page) = (format!("groups/{name}"), format!("/ui/groups/{name}"));
         ensure!(
-            self.press("/ui/groups", &[("name", name), ("description", "first")]).await?,
+            self.press_button("/ui/groups", &[("name", name), ("description", "first")]).await?,
             "a valid new group is rejected"
         );
-        ensure!(!self.press("/ui/groups", &[("name", name)]).await?, "a group is created twice");
-        self.press(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
+        ensure!(!self.press_button("/ui/groups", &[("name", name)]).await?, "a group is created twice");
+        self.press_button(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
         self.expect_stored(&path, json!({ "description": "first" })).await?;
         let expected = json!({ "description": MARKUP, "claims": { "team": ["blue"] } });
         self.edit_and_expect(&page, &[("description", MARKUP)], &path, expected).await
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn fill_in_console(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("new");

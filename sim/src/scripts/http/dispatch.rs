@@ -1,11 +1,11 @@
-//! Maps each question of an errand to the HTTP requests that have the same effect.
+//! Maps each core request of a script to the equivalent HTTP requests.
 
 use std::any::Any;
 
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, AnyAnswer};
 use symbolon_core::login::*;
-use symbolon_core::oauth::{Allow, AnswerDevice, TakeBack};
+use symbolon_core::oauth::{AnswerDevice, GrantConsent, RevokeConsent};
+use symbolon_core::request::{Actor, AnyAnswer};
 
 use super::*;
 
@@ -50,25 +50,25 @@ impl HttpNode {
             return Ok(None);
         }
         answered! {
-            LogIn log_in, ShowSecondFactor show_second_factor, TrustBrowser trusted_cookie,
+            LogIn log_in, VerifySecondFactor submit_second_factor, TrustBrowser trusted_cookie,
             LogInWithPasskey log_in_with_passkey, ContinueSession continued_session, ListSession await_listing,
-            SetUpAuthenticator set_up_authenticator, NewAuthenticator confirm_authenticator,
-            NewRecoveryCodes renew_recovery_codes, NewPasskey begin_passkey, ReadLink read_link, MakeLink make_link,
-            AddUser add_user, CreateGiven create_client, RotateSecret rotate_secret, TakeBack revoke_consent,
-            Allow consent, ManageRegistration manage_registration,
+            SetUpAuthenticator set_up_authenticator, ConfirmAuthenticator confirm_authenticator,
+            NewRecoveryCodes renew_recovery_codes, BeginPasskeyRegistration begin_passkey, ReadLink read_link, MakeLink make_link,
+            AddUser add_user, CreateClientWithOptions create_client, RotateSecret rotate_secret, RevokeConsent revoke_consent,
+            GrantConsent consent, ManageRegistration manage_registration,
             CreateApiToken create_api_token,
             CreateAppPassword create_app_password,
             CreateInvitation create_invitation,
         }
         accepted! {
-            ChangePassword change_password, StopSecondFactor stop_second_factor, AddPasskey add_passkey,
+            ChangePassword change_password, DisableSecondFactor stop_second_factor, AddPasskey add_passkey,
             RemovePasskey remove_passkey, UseLink use_link, AnswerDevice answer_device,
             UseInvitation use_invitation, RevokeInvitation revoke_invitation,
-            EndListedSession end_listed_session, EndSessions end_sessions, EndEverything end_everything,
+            EndListedSession end_listed_session, EndSessions end_sessions, RevokeEverything end_everything,
             RenameUser rename_user, RenameGroup rename_group,
             EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,
-            DeleteClient delete_client, SetDenial set_denial, PutPlain put_plain, RemovePlain remove_plain,
+            DeleteClient delete_client, SetDenial set_denial, PutItem put_plain, RemoveItem remove_plain,
             RevokeApiToken revoke_api_token, TransferApiToken transfer_api_token,
             RevokeAppPasswords revoke_app_passwords,
             EndSession end_session, SetWrappingKey set_wrapping_key,

@@ -1,24 +1,24 @@
-//! An errand that follows a browser from page to page: from an app through sign-in and consent back to the app, and
-//! through signing out. It also tries to make these pages redirect to another site.
+//! A script that follows a browser from an app through sign-in and consent back to the app, and through sign-out. It
+//! also probes these pages for open redirects.
 
 use symbolon_core::oauth::Authorization;
 
 use super::browser::{SESSION, TRUSTED};
 use super::oauth::CONSENT;
 use super::roles::OWN_PASSWORD;
-use super::sign_in::{SECOND_STEP, SIGN_IN};
+use super::sign_in::{SECOND_FACTOR_PATH, SIGN_IN};
 use super::*;
-use crate::scripts::authorization::{parameters, returned};
+use crate::modes::ADMINS;
+use crate::scripts::authorization::{parameters, response_param};
 use crate::scripts::codes::VERIFIER;
 use crate::scripts::keys::claims_of;
 use crate::scripts::request::Request;
-use crate::worlds::ADMINS;
 
-const BACK: &str = "https://own.example/back";
-const BYE: &str = "https://own.example/bye";
+const REDIRECT_URI: &str = "https://own.example/back";
+const POST_LOGOUT_URI: &str = "https://own.example/bye";
 const SECRET: &str = "a-secret-that-an-administrator-gave";
 /// Queries of the sign-in page that try to lead to another site afterwards.
-const HOSTILE: [&str; 6] = [
+const HOSTILE_URLS: [&str; 6] = [
     "to=//evil.example/ui/",
     "to=https://evil.example/ui/",
     "to=/\\evil.example/ui/",
@@ -27,8 +27,8 @@ const HOSTILE: [&str; 6] = [
     "to=.evil.example/ui/",
 ];
 
-/// One user and one app, which the errand has created for itself and which have the same name.
-struct Journey<'a> {
+/// A user and an app with the same name, both created for this script.
+struct BrowserFlow<'a> {
     node: &'a HttpNode,
     name: String,
     browser: Browser,
@@ -36,12 +36,12 @@ struct Journey<'a> {
 }
 
 fn parameter(page: &Page, name: &str) -> Option<String> {
-    returned(&Authorization::Back(page.next().filter(|address| address.starts_with(BACK))?), name)
+    response_param(&Authorization::Back(page.next().filter(|address| address.starts_with(REDIRECT_URI))?), name)
 }
 
 impl HttpNode {
     pub(super) fn hostile_destination(&self) -> &'static str {
-        self.one_of(&HOSTILE)
+        self.one_of(&HOSTILE_URLS)
     }
 
     pub(super) async fn add_own_app(&self, id: &str, needs_consent: bool) -> Result<()> {
@@ -49,15 +49,15 @@ impl HttpNode {
             "client_id": id,
             "client_secret": SECRET,
             "client_name": MARKUP,
-            "redirect_uris": [BACK],
-            "post_logout_redirect_uris": [BYE],
+            "redirect_uris": [REDIRECT_URI],
+            "post_logout_redirect_uris": [POST_LOGOUT_URI],
             "consent_required": needs_consent,
         });
         self.admin_api(Method::POST, "clients", &profile).await?.json().map(drop)
     }
 }
 
-impl Journey<'_> {
+impl BrowserFlow<'_> {
     async fn open(&mut self, path: &str) -> Result<Page> {
         self.node.browse(&mut self.browser, get(path)).await
     }
@@ -100,19 +100,20 @@ impl Journey<'_> {
             "the authorization response does not return the request's state"
         );
         let redemption = self.as_app(Request::default()).with("grant_type", "authorization_code").with("code", code);
-        let tokens = node.tokens(&redemption.with("redirect_uri", BACK).with("code_verifier", VERIFIER)).await?;
+        let tokens =
+            node.tokens(&redemption.with("redirect_uri", REDIRECT_URI).with("code_verifier", VERIFIER)).await?;
         tokens.id_token.context("the response contains no ID token")
     }
 
     fn as_app(&self, request: Request) -> Request {
-        Request { authorization: Some(crate::worlds::client::api::basic(&self.name, SECRET)), ..request }
+        Request { authorization: Some(crate::modes::client::api::basic(&self.name, SECRET)), ..request }
     }
 
     /// Tries the other forms of an authorization request in a browser that is signed in.
     async fn vary_request(&mut self) -> Result<()> {
         let request = self.request.clone();
         let posted = self.authorize(&request.with("response_mode", "form_post")).await?;
-        ensure!(!posted.form(BACK)?.get("code").is_empty(), "the form posted to the app contains no code");
+        ensure!(!posted.form(REDIRECT_URI)?.get("code").is_empty(), "the form posted to the app contains no code");
         let pushed = self.node.post_as_app("/par", &self.as_app(request.clone())).await?.expect(201)?.json()?;
         let by_reference =
             Request::default().with("client_id", &self.name).with("request_uri", text_in(&pushed, "request_uri")?);
@@ -138,7 +139,8 @@ impl Journey<'_> {
     /// The app signs the user out. Without its ID token, the user must confirm that.
     async fn sign_out_at_app(&mut self, id_token: &str) -> Result<()> {
         let (node, before) = (self.node, self.browser.clone());
-        let request = Request::default().with("client_id", &self.name).with("post_logout_redirect_uri", BYE);
+        let request =
+            Request::default().with("client_id", &self.name).with("post_logout_redirect_uri", POST_LOGOUT_URI);
         let elsewhere =
             request.with("id_token_hint", id_token).with("post_logout_redirect_uri", "https://evil.example");
         let mut asked = self.open(&format!("/ui/sign-out?{}", elsewhere.query())).await?.expect(200)?;
@@ -152,7 +154,7 @@ impl Journey<'_> {
         } else {
             let page =
                 self.open(&format!("/ui/sign-out?{}", request.with("id_token_hint", id_token).query())).await?;
-            ensure!(page.leads_to(BYE), "{}, expected a redirect to the app", page.summary());
+            ensure!(page.leads_to(POST_LOGOUT_URI), "{}, expected a redirect to the app", page.summary());
         }
         ensure!(before.session(&node.probe()).is_none(), "the session is still valid after sign-out");
         ensure!(self.browser.cookie(SESSION).is_none(), "the session cookie was not cleared on sign-out");
@@ -168,7 +170,7 @@ impl Journey<'_> {
             "{}, expected the originally requested page",
             page.summary()
         );
-        for request in HOSTILE {
+        for request in HOSTILE_URLS {
             let fields = [("request", request), ("username", &self.name), ("password", OWN_PASSWORD)];
             let page = self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?;
             ensure!(page.leads_to("/"), "{}, expected a page on this node", page.summary());
@@ -186,11 +188,15 @@ impl Journey<'_> {
         node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
         self.browser.stays = false;
         node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
-        node.browse(&mut self.browser, post_form(SECOND_STEP, &[("code", &codes[0]), ("trust", "on")])).await?;
+        node.browse(&mut self.browser, post_form(SECOND_FACTOR_PATH, &[("code", &codes[0]), ("trust", "on")]))
+            .await?;
         node.new_session(&self.browser)?;
         self.browser = self.browser.clone().without(SESSION);
         let page = node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
-        ensure!(page.leads_to(SECOND_STEP), "a trusted browser skipped the second factor for the account page");
+        ensure!(
+            page.leads_to(SECOND_FACTOR_PATH),
+            "a trusted browser skipped the second factor for the account page"
+        );
         let mut script = Browser::script().with_cookie(TRUSTED, self.browser.cookie(TRUSTED).unwrap_or_default());
         node.enter_password(&mut script, "", (&self.name, OWN_PASSWORD)).await?.expect(401)?;
         let body = json!({ "username": self.name, "password": OWN_PASSWORD });
@@ -206,14 +212,15 @@ impl Journey<'_> {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn follow_pages(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("own");
         node.add_own_user(&name, &[]).await?;
         node.add_own_app(&name, true).await?;
-        let request = parameters(&name, BACK, "openid profile").with("state", MARKUP).with("login_hint", MARKUP);
-        let mut journey = Journey { node, name, browser: Browser::default(), request };
+        let request =
+            parameters(&name, REDIRECT_URI, "openid profile").with("state", MARKUP).with("login_hint", MARKUP);
+        let mut journey = BrowserFlow { node, name, browser: Browser::default(), request };
         journey.browser.stays = node.once_in(2);
         match node.below(4) {
             0 => journey.choose_destination().await,

@@ -1,15 +1,15 @@
-//! Forward auth, as a proxy and a browser use it. The cookie for one permanent app enters the ledger, where every later
-//! sign-out, disabling and policy applies to it. A second app, which the errand deletes again, has its access changed.
+//! Forward auth, as a proxy and a browser use it. The ledger tracks the cookie of one permanent app, so every later
+//! sign-out, disabling and policy applies to it. Access changes are tested on a second, temporary app.
 
-use symbolon_core::admin::{CreateGiven, Given, new_client};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::apps::forward_auth::{Callback, CallbackResult, Check, Headers, Verdict};
-use symbolon_core::ask::Refusal;
+use symbolon_core::request::Refusal;
 
 use super::browser::SESSION;
 use super::*;
-use crate::scripts::keys::altered;
+use crate::scripts::keys::tamper;
 use crate::scripts::ledger::MARGIN_S;
-use crate::scripts::sessions::SignedIn;
+use crate::scripts::sessions::BrowserSession;
 
 const PORTAL: &str = "portal";
 const WILDCARD: &str = "https://*.portal.example";
@@ -57,7 +57,7 @@ impl Site {
     }
 
     /// The user whom a probe admits.
-    fn admitted(&self, probe: &Probe) -> Option<String> {
+    fn admitted_user(&self, probe: &Probe) -> Option<String> {
         match probe.ask(Check { app: self.app.clone(), headers: self.plain_headers() }) {
             Verdict::Session(user) => Some(user.user),
             _ => None,
@@ -100,7 +100,7 @@ impl HttpNode {
     }
 
     /// Signs in to a site, with the next node for each step.
-    async fn open_site(&self, site: &Site, browser: &SignedIn) -> Result<Site> {
+    async fn open_site(&self, site: &Site, browser: &BrowserSession) -> Result<Site> {
         self.await_agreement().await;
         let navigate = || self.proxy(site.check("GET", &[("sec-fetch-mode", "navigate")]));
         let (started, other) = (navigate().await?.expect(303)?, navigate().await?.expect(303)?);
@@ -129,7 +129,7 @@ impl HttpNode {
     async fn misuse_site(&self, site: &Site) -> Result<()> {
         let sibling = Site { host: "other.portal.example".into(), ..site.clone() };
         let (name, value) = site.cookie.split_once('=').context("a cookie has no name")?;
-        let forged = Site { cookie: format!("{name}={}", altered(value)), ..site.clone() };
+        let forged = Site { cookie: format!("{name}={}", tamper(value)), ..site.clone() };
         let spelling = self.one_of(&["remote-user", "remote_groups", "remote.email", "remote_name"]);
         let from_sibling = ("origin", "https://other.portal.example");
         let attempts = [
@@ -146,7 +146,7 @@ impl HttpNode {
     }
 
     /// Creates an app under the wildcard, and changes a user's access to it.
-    async fn change_site_access(&self, browser: &SignedIn) -> Result<()> {
+    async fn change_site_access(&self, browser: &BrowserSession) -> Result<()> {
         let id = self.unique_name("vault");
         let (site, path) = (Site::new(&id, &id), format!("clients/{id}"));
         self.admin_api(Method::POST, "clients", &profile(&id, &format!("https://{}", site.host))).await?.json()?;
@@ -179,13 +179,13 @@ fn profile(id: &str, origin: &str) -> Value {
     json!({ "client_id": id, "client_name": id, "protect": true, "origins": [origin] })
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Creates the permanent app unless it exists. Returns false while a member runs an older version.
     async fn prepare_portal(&self) -> Result<bool> {
         let refusal = |id: &str, origin: &str| -> Result<Option<Refusal>> {
             let mut fields = profile(id, origin);
-            let given = Given::take(&mut fields)?;
-            Ok(self.probe().ask(CreateGiven(new_client(&fields)?, given)).err())
+            let given = ClientOptions::take(&mut fields)?;
+            Ok(self.probe().ask(CreateClientWithOptions(new_client(&fields)?, given)).err())
         };
         if refusal("unused", "https://unused.example")?.is_some() {
             return Ok(false);
@@ -197,16 +197,16 @@ impl Caller {
     }
 
     /// Signs in to the permanent app, and records the cookie in the ledger.
-    async fn hold_site(&mut self, browser: &SignedIn) -> Result<Site> {
+    async fn track_site(&mut self, browser: &BrowserSession) -> Result<Site> {
         let (who, site) = (self.who, self.http()?.open_site(&Site::new(PORTAL, "wiki"), browser).await?);
         let held = site.clone();
         let credential = Credential::new(format!("{who}'s cookie for a protected site"), move |probe, _| {
-            let user = held.admitted(probe);
+            let user = held.admitted_user(probe);
             ensure!(user.as_ref().is_none_or(|user| *user == who.to_string()), "the app receives another user");
             Ok(user.is_some())
         });
-        let credential = credential.of(who).ends_with([Tie::Credential(browser.number)]);
-        self.hold(credential.needs(Gate::MeetsPolicy(who, browser.factors)).until(browser.expires_s()))?;
+        let credential = credential.for_user(who).ends_with([Dependency::Credential(browser.number)]);
+        self.track(credential.needs(Precondition::MeetsPolicy(who, browser.factors)).until(browser.expires_s()))?;
         Ok(site)
     }
 
@@ -216,7 +216,7 @@ impl Caller {
             return Ok(());
         }
         let Some(browser) = self.browser().await? else { return Ok(()) };
-        let site = self.hold_site(&browser).await?;
+        let site = self.track_site(&browser).await?;
         node.expect_everywhere(&site, 200, "after a sign-in").await?;
         node.misuse_site(&site).await?;
         node.change_site_access(&browser).await?;
@@ -231,8 +231,8 @@ impl Caller {
         self.ledger.end_session(&browser, "the user signed out on a protected site");
         node.expect_everywhere(&site, 401, "after the user signed out").await?;
         self.expect_logout_tokens(&browser).await?;
-        // Later errands end this cookie.
+        // Later scripts revoke this cookie.
         let Some(browser) = self.browser().await? else { return Ok(()) };
-        self.hold_site(&browser).await.map(drop)
+        self.track_site(&browser).await.map(drop)
     }
 }

@@ -1,11 +1,11 @@
-//! Errands that guess passwords, second factors and device codes until the node's rate limits refuse them.
+//! Scripts that guess passwords, second factors and device codes until they are rate limited.
 
 use data_encoding::BASE32_NOPAD;
-use symbolon_core::login::{NewAuthenticator, SetUpAuthenticator, totp};
+use symbolon_core::login::{ConfirmAuthenticator, SetUpAuthenticator, totp};
 
-use super::browser::{KNOWN, SESSION};
+use super::browser::{KNOWN_BROWSER, SESSION};
 use super::roles::{HELP_DESK, OWN_PASSWORD};
-use super::sign_in::SECOND_STEP;
+use super::sign_in::SECOND_FACTOR_PATH;
 use super::*;
 use crate::scripts::request::Request;
 
@@ -16,9 +16,9 @@ impl HttpNode {
     /// Gives a user an authenticator app, and returns their recovery codes.
     pub(super) async fn add_own_authenticator(&self, user: &str) -> Result<Vec<String>> {
         let session = self.keep_session(&self.sign_in_as(Browser::default(), user, OWN_PASSWORD).await?)?.session;
-        let started = self.pose(SetUpAuthenticator { session: session.clone() }).await??;
+        let started = self.request(SetUpAuthenticator { session: session.clone() }).await??;
         let code = totp::code(&BASE32_NOPAD.decode(started.secret.as_bytes())?, self.gateway.now(self.index).wall);
-        let codes = self.pose(NewAuthenticator { session, hidden: started.hidden, code }).await??;
+        let codes = self.request(ConfirmAuthenticator { session, hidden: started.hidden, code }).await??;
         Ok(codes.iter().map(|code| code.to_string()).collect())
     }
 
@@ -35,7 +35,7 @@ impl HttpNode {
         };
         request.headers.push(("x-forwarded-for", format!("198.51.100.{}", self.below(200))));
         let page = self.browse(&mut browser, request).await?;
-        Ok(page.is_success() || page.leads_to(SECOND_STEP) || page.text.contains("\"second_factor_required\""))
+        Ok(page.is_success() || page.leads_to(SECOND_FACTOR_PATH) || page.text.contains("\"second_factor_required\""))
     }
 
     async fn guess_wrong(&self, browser: &Browser, user: &str, times: usize) -> Result<()> {
@@ -51,7 +51,7 @@ impl HttpNode {
     async fn guess_passwords(&self, user: &str) -> Result<()> {
         let known = self.sign_in_as(Browser::default(), user, OWN_PASSWORD).await?.without(SESSION);
         let others = self.sign_in_as(Browser::default(), HELP_DESK, OWN_PASSWORD).await?.without(SESSION);
-        let unknown = [Browser::default(), others, Browser::default().with_cookie(KNOWN, "forged")];
+        let unknown = [Browser::default(), others, Browser::default().with_cookie(KNOWN_BROWSER, "forged")];
         for _ in 1..GUESSES {
             self.guess_wrong(&unknown[self.below(unknown.len())], user, 1).await?;
         }
@@ -91,7 +91,7 @@ impl HttpNode {
         let codes = self.add_own_authenticator(user).await?;
         let mut browser = Browser::default();
         let page = self.enter_password(&mut browser, "", (user, OWN_PASSWORD)).await?;
-        ensure!(page.leads_to(SECOND_STEP), "{}, expected the second-factor page", page.summary());
+        ensure!(page.leads_to(SECOND_FACTOR_PATH), "{}, expected the second-factor page", page.summary());
         let passwords = self.below(GUESSES / 2);
         self.guess_wrong(&Browser::default(), user, passwords).await?;
         for _ in passwords..GUESSES {
@@ -101,14 +101,17 @@ impl HttpNode {
                     self.send(with_json(Method::POST, "/api/auth/login", &body)).await?
                 }
                 1 => {
-                    self.browse(&mut browser, post_form(SECOND_STEP, &[("code", "no code"), ("recovers", "on")]))
-                        .await?
+                    self.browse(
+                        &mut browser,
+                        post_form(SECOND_FACTOR_PATH, &[("code", "no code"), ("recovers", "on")]),
+                    )
+                    .await?
                 }
-                _ => self.browse(&mut browser, post_form(SECOND_STEP, &[("code", "no code")])).await?,
+                _ => self.browse(&mut browser, post_form(SECOND_FACTOR_PATH, &[("code", "no code")])).await?,
             };
             ensure!(!page.is_success(), "{user} signed in with an incorrect code");
         }
-        self.browse(&mut browser, post_form(SECOND_STEP, &[("code", &codes[0]), ("recovers", "on")])).await?;
+        self.browse(&mut browser, post_form(SECOND_FACTOR_PATH, &[("code", &codes[0]), ("recovers", "on")])).await?;
         ensure!(browser.cookie(SESSION).is_none(), "a code is still checked after ten failed attempts");
         Ok(())
     }
@@ -129,7 +132,7 @@ impl HttpNode {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn guess(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("guessed");
@@ -139,7 +142,7 @@ impl Caller {
             2 | 3 => node.guess_codes(&user).await,
             _ => {
                 let probe = self.probe();
-                let request = Request::by(&probe, &self.ledger, App::Stranger, "").with("scope", "openid");
+                let request = Request::from_app(&probe, &self.ledger, App::Stranger, "").with("scope", "openid");
                 let (device_code, user_code) = self.begin_device(&request).await?;
                 let poll = Request::grant(&probe, &self.ledger, App::Stranger, devices::GRANT)
                     .with("device_code", device_code);

@@ -1,10 +1,10 @@
-//! The errand with imported password hashes: a sign-in upgrades the hash, but never brings back a former password.
+//! A script for imported password hashes: a sign-in upgrades the hash, but never restores a previous password.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 use symbolon_core::admin::DeleteUser;
-use symbolon_core::login::{LogIn, Passed};
+use symbolon_core::login::{FirstFactorResult, LogIn};
 
 use super::*;
 use crate::scripts::accounts::{new_password, new_user};
@@ -19,14 +19,14 @@ pub(crate) fn salted_sha256(password: &str, salt: &str) -> String {
     format!("{{SSHA256}}{}", STANDARD.encode([digest.as_slice(), salt.as_bytes()].concat()))
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Three imported users first sign in during a partition. On the other side, the first gets a new password, the
     /// second is deleted and created again, and the third signs in too.
     pub async fn upgrade_imported_hash(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return Ok(());
         }
-        let names = ["changed", "replaced", "kept"].map(|prefix| format!("{prefix}{}", self.ledger.errands));
+        let names = ["changed", "replaced", "kept"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         let [changed, replaced, kept] = &names;
         let (old, new) = (self.probe().unique(), self.probe().unique());
         let users = names.each_ref().map(|name| json!({ "name": name, "password_hash": salted_sha256(&old, name) }));
@@ -42,10 +42,10 @@ impl Caller {
         if signs_in_first {
             self.ask(log_in(changed, &old)).await?;
         }
-        self.replica.pose_at_peer(new_password(changed.clone(), &new));
-        self.replica.pose_at_peer(DeleteUser { name: replaced.clone() });
-        self.replica.pose_at_peer(new_user(replaced, &new, json!({})));
-        self.replica.pose_at_peer(log_in(kept, &old));
+        self.replica.spawn_at_peer(new_password(changed.clone(), &new));
+        self.replica.spawn_at_peer(DeleteUser { name: replaced.clone() });
+        self.replica.spawn_at_peer(new_user(replaced, &new, json!({})));
+        self.replica.spawn_at_peer(log_in(kept, &old));
         let passed = self.ask(log_in(kept, &old)).await?;
         self.ask(log_in(replaced, &old)).await?;
         if !signs_in_first {
@@ -53,20 +53,20 @@ impl Caller {
         }
         self.replica.rejoin().await;
 
-        if let Passed::In(logged_in) = passed {
-            ensure!(self.probe().opens(&logged_in.cookie), "upgrading the hash of {kept} ended a session");
+        if let FirstFactorResult::In(logged_in) = passed {
+            ensure!(self.probe().accepts_cookie(&logged_in.cookie), "upgrading the hash of {kept} ended a session");
         }
         for (name, valid, invalid) in [(changed, &new, &old), (replaced, &new, &old), (kept, &old, &new)] {
             let probe = self.probe();
             ensure!(probe.log_in(name, invalid).is_none(), "a hash upgrade revived a former password of {name}");
             ensure!(probe.log_in(name, valid).is_some(), "a hash upgrade disabled the current password of {name}");
         }
-        // From now on, every errand checks the first user again, at any node.
+        // Every later script checks the first user again, on any node.
         let name = changed.clone();
         let credential = Credential::new(format!("{name}'s new password"), move |probe, _| {
             ensure!(probe.log_in(&name, &old).is_none(), "a hash upgrade revived a former password of {name}");
             Ok(probe.log_in(&name, &new).is_some())
         });
-        self.hold(credential).map(drop)
+        self.track(credential).map(drop)
     }
 }

@@ -1,17 +1,17 @@
-//! Errands that import users with their subjects and second factors, through the admin API.
+//! Scripts that import users with their subjects and second factors through the admin API.
 
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::DeleteUser;
-use symbolon_core::login::{LoggedIn, Passed, ShowSecondFactor, totp};
+use symbolon_core::login::{FirstFactorResult, IssuedSession, VerifySecondFactor, totp};
 use symbolon_core::oauth::{Authorize, IssueToken};
 use symbolon_core::state::{TotpAlgorithm, TotpKey};
 use symbolon_core::time::Wall;
 
 use super::*;
 use crate::scripts::accounts::new_user;
-use crate::scripts::authorization::{parameters, returned};
+use crate::scripts::authorization::{parameters, response_param};
 use crate::scripts::codes::VERIFIER;
-use crate::scripts::factors::typed as typed_code;
+use crate::scripts::factors::code_proof as typed_code;
 use crate::scripts::keys::{Key, base64url, claims_of};
 use crate::scripts::request::Request;
 
@@ -28,15 +28,15 @@ enum Factor {
 
 /// A user of the former server.
 #[derive(Clone)]
-struct Migrant {
+struct MigratedUser {
     name: String,
     sub: Option<String>,
     factor: Factor,
 }
 
-impl Migrant {
-    fn new(name: &str, sub: Option<&str>) -> Migrant {
-        Migrant { name: name.to_owned(), sub: sub.map(str::to_owned), factor: Factor::None }
+impl MigratedUser {
+    fn new(name: &str, sub: Option<&str>) -> MigratedUser {
+        MigratedUser { name: name.to_owned(), sub: sub.map(str::to_owned), factor: Factor::None }
     }
 
     fn record(&self) -> Value {
@@ -60,17 +60,19 @@ impl Migrant {
         record
     }
 
-    fn sign_in(&self, probe: &Probe) -> Result<Option<LoggedIn>> {
+    fn sign_in(&self, probe: &Probe) -> Result<Option<IssuedSession>> {
         let Some(passed) = probe.log_in(&self.name, PASSWORD) else { return Ok(None) };
         match (passed, &self.factor) {
-            (Passed::In(logged_in), Factor::None) => Ok(Some(logged_in)),
-            (Passed::In(_), _) => bail!("the password started a session without the imported second factor"),
-            (Passed::Half(_), Factor::None) => bail!("a second factor is required, but the user has none"),
-            (Passed::Half(ticket), Factor::Totp(key)) => {
-                let proof = typed_code(&totp::code_for(key, Wall::from_seconds(probe.now_s())));
-                Ok(probe.ask(ShowSecondFactor { ticket: ticket.0, proof }).ok())
+            (FirstFactorResult::In(logged_in), Factor::None) => Ok(Some(logged_in)),
+            (FirstFactorResult::In(_), _) => {
+                bail!("the password started a session without the imported second factor")
             }
-            (Passed::Half(ticket), Factor::Passkey(key, handle)) => {
+            (FirstFactorResult::Half(_), Factor::None) => bail!("a second factor is required, but the user has none"),
+            (FirstFactorResult::Half(ticket), Factor::Totp(key)) => {
+                let proof = typed_code(&totp::code_for(key, Wall::from_seconds(probe.now_s())));
+                Ok(probe.ask(VerifySecondFactor { ticket: ticket.0, proof }).ok())
+            }
+            (FirstFactorResult::Half(ticket), Factor::Passkey(key, handle)) => {
                 probe.touch_security_key(*key, handle.as_bytes(), &ticket.0)
             }
         }
@@ -78,29 +80,29 @@ impl Migrant {
 
     /// The `sub` that an app receives after a sign-in with all factors. `None` if the user cannot sign in.
     fn sub_at_app(&self, probe: &Probe, ledger: &Ledger) -> Result<Option<String>> {
-        let Some(LoggedIn { cookie, .. }) = self.sign_in(probe)? else { return Ok(None) };
+        let Some(IssuedSession { cookie, .. }) = self.sign_in(probe)? else { return Ok(None) };
         let back = App::Wiki.address("back");
         let answer = probe.ask(Authorize::new(&parameters(App::Wiki, &back, "openid").query(), Some(cookie)));
-        let code = returned(&answer, "code").context("an imported user's session gets no code")?;
+        let code = response_param(&answer, "code").context("an imported user's session gets no code")?;
         let request = Request::grant(probe, ledger, App::Wiki, "authorization_code");
         let request = request.with("code", code).with("code_verifier", VERIFIER).with("redirect_uri", back);
-        let token = probe.ask(IssueToken(request.sent(probe)))?.sign().id_token.context("there is no ID token")?;
+        let token = probe.ask(IssueToken(request.to_core(probe)))?.sign().id_token.context("there is no ID token")?;
         text_in(&claims_of(&token), "sub").map(Some)
     }
 }
 
 impl HttpNode {
     /// Imports one user. Each source is imported only once, so a repeated user needs another one.
-    async fn import_migrant(&self, browser: &Browser, source: &str, migrant: &Migrant) -> Result<Page> {
+    async fn import_user(&self, browser: &Browser, source: &str, migrant: &MigratedUser) -> Result<Page> {
         let body = json!({ "options": { "source": source }, "records": { "users": [migrant.record()] } });
         self.browse(&mut browser.clone(), with_json(Method::POST, "/api/admin/import", &body)).await
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Records an imported user in the ledger: they sign in with the same factors, and apps receive the same `sub`.
-    fn hold_migrant(&mut self, migrant: Migrant) -> Result<usize> {
-        self.hold(Credential::new(format!("the imported account {}", migrant.name), move |probe, ledger| {
+    fn track_imported_user(&mut self, migrant: MigratedUser) -> Result<usize> {
+        self.track(Credential::new(format!("the imported account {}", migrant.name), move |probe, ledger| {
             let Some(sub) = migrant.sub_at_app(probe, ledger)? else { return Ok(false) };
             let is_kept = migrant.sub.as_ref().is_none_or(|former| *former == sub);
             ensure!(is_kept, "an app received another sub than from the former server");
@@ -108,10 +110,10 @@ impl Caller {
         }))
     }
 
-    /// Imports users who stay in the ledger. Later errands must leave the policies and [`App::Wiki`] as they are.
+    /// Imports users who stay in the ledger. Later scripts must not change the policies or [`App::Wiki`].
     pub async fn import_identities(&mut self) -> Result<()> {
-        self.turn_to(App::Wiki).await?;
-        let (node, number) = (self.http()?.clone(), self.ledger.errands);
+        self.select_app(App::Wiki).await?;
+        let (node, number) = (self.http()?.clone(), self.ledger.script_count);
         let browser = node.console_browser().await?;
         let uuid = format!("00000000-0000-4000-8000-{number:012}");
         let key = TotpKey { secret: vec![7; 32], algorithm: TotpAlgorithm::Sha256, digits: 8, period_s: 60 };
@@ -120,28 +122,28 @@ impl Caller {
             (node.unique_name("keyed"), uuid.clone(), Factor::Passkey(Key(number), uuid)),
         ];
         for (name, sub, factor) in migrants {
-            let migrant = Migrant { name, sub: Some(sub), factor };
-            node.import_migrant(&browser, "first", &migrant).await?.json()?;
-            self.hold_migrant(migrant)?;
+            let migrant = MigratedUser { name, sub: Some(sub), factor };
+            node.import_user(&browser, "first", &migrant).await?.json()?;
+            self.track_imported_user(migrant)?;
         }
-        self.replace_migrants(&node, &browser).await
+        self.replace_imported_users(&node, &browser).await
     }
 
     /// Deletes imported users. Their subjects must pass neither to a namesake nor to another imported user.
-    async fn replace_migrants(&self, node: &HttpNode, browser: &Browser) -> Result<()> {
+    async fn replace_imported_users(&self, node: &HttpNode, browser: &Browser) -> Result<()> {
         let (name, former) = (node.unique_name("gone"), node.unique_name("f:gone:"));
-        node.import_migrant(browser, "first", &Migrant::new(&name, Some(&former))).await?.json()?;
+        node.import_user(browser, "first", &MigratedUser::new(&name, Some(&former))).await?.json()?;
         self.ask(DeleteUser { name: name.clone() }).await?;
-        let heir = Migrant::new(&node.unique_name("heir"), Some(&former));
-        node.import_migrant(browser, "second", &heir).await?.expect(400).context("importing a deleted user's sub")?;
+        let heir = MigratedUser::new(&node.unique_name("heir"), Some(&former));
+        node.import_user(browser, "second", &heir).await?.expect(400).context("importing a deleted user's sub")?;
 
-        let (namesake, mut subjects) = (Migrant::new(&name, None), vec![former]);
+        let (namesake, mut subjects) = (MigratedUser::new(&name, None), vec![former]);
         // The namesakes are two users of one source, who are mapped to the same name.
         for listed in [None, Some("second"), Some("third")] {
             match listed {
                 Some(listed) => {
                     let options = json!({ "source": node.unique_name("mapped"), "map_users": { listed: name } });
-                    let records = json!({ "users": [Migrant::new(listed, None).record()] });
+                    let records = json!({ "users": [MigratedUser::new(listed, None).record()] });
                     node.import(options, records).await?.json()?;
                 }
                 None => self.ask(new_user(&name, PASSWORD, json!({}))).await.map(drop)?,
@@ -159,20 +161,20 @@ impl Caller {
         if !self.replica.has_peer() {
             return Ok(());
         }
-        self.turn_to(App::Wiki).await?;
+        self.select_app(App::Wiki).await?;
         let node = self.http()?.clone();
         let peer = HttpNode { index: (node.index + 1) % node.gateway.nodes(), ..node.clone() };
         let (browser, sub) = (node.console_browser().await?, node.unique_name("f:twice:"));
-        let [own, rival] = ["own", "rival"].map(|name| Migrant::new(&node.unique_name(name), Some(&sub)));
+        let [own, rival] = ["own", "rival"].map(|name| MigratedUser::new(&node.unique_name(name), Some(&sub)));
         node.await_agreement().await;
         self.replica.isolate();
-        node.import_migrant(&browser, "first", &own).await?.json()?;
-        peer.import_migrant(&browser, "second", &rival).await?.json()?;
+        node.import_user(&browser, "first", &own).await?.json()?;
+        peer.import_user(&browser, "second", &rival).await?.json()?;
         self.replica.rejoin().await;
         for (probe, migrant) in [(node.probe(), &own), (node.probe(), &rival), (peer.probe(), &rival)] {
             ensure!(migrant.sign_in(&probe)?.is_none(), "a user signs in although another user has the same sub");
         }
         self.ask(DeleteUser { name: rival.name }).await?;
-        self.hold_migrant(own).map(drop)
+        self.track_imported_user(own).map(drop)
     }
 }

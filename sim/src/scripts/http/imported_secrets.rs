@@ -1,4 +1,4 @@
-//! The errand with imported client secrets: the first use upgrades the hash, but never revives a revoked secret.
+//! A script for imported client secrets: the first use upgrades the hash, but never restores a revoked secret.
 
 use super::imported_hashes::salted_sha256;
 use super::*;
@@ -9,7 +9,7 @@ const REIMPORTED: &str = "the-secret-at-another-server";
 
 /// What happens to an app on the other side of the partition, while it first uses its secret.
 #[derive(Clone, Copy)]
-enum Rival {
+enum ConcurrentChange {
     RotatesTwice,
     Rotates,
     Deletes,
@@ -22,7 +22,7 @@ enum Rival {
 /// An imported app.
 struct Service {
     id: String,
-    rival: Rival,
+    rival: ConcurrentChange,
     /// Whether the upgrade has a later timestamp than the concurrent change.
     upgrades_last: bool,
 }
@@ -59,33 +59,39 @@ impl HttpNode {
     }
 
     /// Makes the concurrent change. Returns the app's new secret, if it gets one.
-    async fn act_as_rival(&self, Service { id, rival, .. }: &Service) -> Result<Option<String>> {
+    async fn change_concurrently(&self, Service { id, rival, .. }: &Service) -> Result<Option<String>> {
         match rival {
-            Rival::RotatesTwice => {
+            ConcurrentChange::RotatesTwice => {
                 self.rotate_secret_of(id).await?;
                 self.rotate_secret_of(id).await.map(Some)
             }
-            Rival::Rotates => self.rotate_secret_of(id).await.map(Some),
-            Rival::Deletes => self.delete(&format!("clients/{id}")).await.map(|()| None),
-            Rival::Reimports => {
+            ConcurrentChange::Rotates => self.rotate_secret_of(id).await.map(Some),
+            ConcurrentChange::Deletes => self.delete(&format!("clients/{id}")).await.map(|()| None),
+            ConcurrentChange::Reimports => {
                 self.delete(&format!("clients/{id}")).await?;
                 self.import(json!({ "source": id }), json!({ "apps": [record(id, REIMPORTED)] })).await?.json()?;
                 Ok(Some(REIMPORTED.to_owned()))
             }
-            Rival::Upgrades => self.use_imported_secret(id).await.map(|()| None),
+            ConcurrentChange::Upgrades => self.use_imported_secret(id).await.map(|()| None),
         }
     }
 }
 
-impl Caller {
-    /// Imported apps first use their secrets during a partition, before and after each kind of [`Rival`] change.
+impl ScriptRunner {
+    /// Imported apps first use their secrets during a partition, before and after each kind of [`ConcurrentChange`] change.
     pub async fn upgrade_imported_secret(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return Ok(());
         }
         let node = self.http()?.clone();
         let peer = node.next_node(1);
-        let rivals = [Rival::RotatesTwice, Rival::Rotates, Rival::Deletes, Rival::Reimports, Rival::Upgrades];
+        let rivals = [
+            ConcurrentChange::RotatesTwice,
+            ConcurrentChange::Rotates,
+            ConcurrentChange::Deletes,
+            ConcurrentChange::Reimports,
+            ConcurrentChange::Upgrades,
+        ];
         let cases = [true, false].into_iter().flat_map(|upgrades_last| rivals.map(|rival| (rival, upgrades_last)));
         let service = |(number, (rival, upgrades_last))| Service {
             id: node.unique_name(&format!("service{number}-")),
@@ -106,7 +112,7 @@ impl Caller {
             if !service.upgrades_last {
                 node.use_imported_secret(&service.id).await?;
             }
-            new_secrets.push((peer.act_as_rival(service).await?, peer.now_s()));
+            new_secrets.push((peer.change_concurrently(service).await?, peer.now_s()));
             if service.upgrades_last {
                 node.use_imported_secret(&service.id).await?;
             }
@@ -129,21 +135,23 @@ impl Caller {
     ) -> Result<()> {
         let imported = secret_of(id, IMPORTED, "imported");
         let imported = match rival {
-            Rival::Upgrades => imported,
+            ConcurrentChange::Upgrades => imported,
             // The previous secret stays valid for an hour.
-            Rival::Rotates => imported.until(changed_s + HOUR_S),
-            Rival::RotatesTwice => imported.ended(self.ledger.errands, "it was rotated twice"),
-            Rival::Deletes | Rival::Reimports => imported.ended(self.ledger.errands, "the app was deleted"),
+            ConcurrentChange::Rotates => imported.until(changed_s + HOUR_S),
+            ConcurrentChange::RotatesTwice => imported.ended(self.ledger.script_count, "it was rotated twice"),
+            ConcurrentChange::Deletes | ConcurrentChange::Reimports => {
+                imported.ended(self.ledger.script_count, "the app was deleted")
+            }
         };
-        let number = self.hold(imported)?;
+        let number = self.track(imported)?;
         for node in nodes {
-            match self.is_good(number) {
+            match self.is_valid(number) {
                 true => node.use_imported_secret(id).await?,
                 false => ensure!(!node.accepts_secret(id, IMPORTED).await?, "the revoked secret of {id} is accepted"),
             }
         }
         let Some(secret) = new_secret else { return Ok(()) };
         ensure!(nodes[0].accepts_secret(id, &secret).await?, "a hash upgrade disabled the new secret of {id}");
-        self.hold(secret_of(id, &secret, "new")).map(drop)
+        self.track(secret_of(id, &secret, "new")).map(drop)
     }
 }

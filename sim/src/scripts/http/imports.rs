@@ -1,19 +1,20 @@
-//! Errands that check that an import restores no deleted record, grants no role, and admits no more than its source.
+//! Scripts that check that an import restores no deleted record, grants no role, and allows no more access than its
+//! source.
 
-use symbolon_core::login::Passed;
+use symbolon_core::login::FirstFactorResult;
 use symbolon_core::oauth::Authorize;
 
 use super::imported_hashes::salted_sha256;
 use super::mail::{DELIVERY_MS, FORGOT};
 use super::*;
+use crate::modes::ADMINS;
 use crate::scripts::apps::GROUPS;
-use crate::scripts::authorization::{parameters, returned};
+use crate::scripts::authorization::{parameters, response_param};
 use crate::scripts::keys::{Key, base64url};
-use crate::worlds::ADMINS;
 
 const PASSWORD: &str = "the password at the former server";
 const NEW_PASSWORD: &str = "a password that was set here";
-const BACK: &str = "https://imported.example/back";
+const REDIRECT_URI: &str = "https://imported.example/back";
 
 /// The record of a user with [`PASSWORD`] and these fields.
 fn user(name: &str, mut fields: Value) -> Value {
@@ -22,7 +23,7 @@ fn user(name: &str, mut fields: Value) -> Value {
 }
 
 fn app_profile() -> Value {
-    json!({ "client_name": "Imported", "redirect_uris": [BACK], "token_endpoint_auth_method": "none" })
+    json!({ "client_name": "Imported", "redirect_uris": [REDIRECT_URI], "token_endpoint_auth_method": "none" })
 }
 
 /// The record of an app that admits these groups.
@@ -32,9 +33,9 @@ fn app(id: &str, groups: &[&str]) -> Value {
 
 /// Whether the user signs in with [`PASSWORD`], and the app receives a code.
 fn has_access(probe: &Probe, name: &str, app: &str) -> bool {
-    let Some(Passed::In(logged_in)) = probe.log_in(name, PASSWORD) else { return false };
-    let query = parameters(app, BACK, "openid").query();
-    returned(&probe.ask(Authorize::new(&query, Some(logged_in.cookie))), "code").is_some()
+    let Some(FirstFactorResult::In(logged_in)) = probe.log_in(name, PASSWORD) else { return false };
+    let query = parameters(app, REDIRECT_URI, "openid").query();
+    response_param(&probe.ask(Authorize::new(&query, Some(logged_in.cookie))), "code").is_some()
 }
 
 fn password_of(name: &'static str, password: &'static str) -> Credential {
@@ -45,7 +46,7 @@ fn access_of(name: &'static str, app: &'static str) -> Credential {
     Credential::new(format!("the access of {name} to {app}"), move |probe, _| Ok(has_access(probe, name, app)))
 }
 
-/// The export that [`Caller::repeat_import`] imports. Its users have no `sub`, whose reservation alone would prevent
+/// The export that [`ScriptRunner::repeat_import`] imports. Its users have no `sub`, whose reservation alone would prevent
 /// the return of a deleted user.
 fn repeated_export() -> Value {
     let member = |name| user(name, json!({ "groups": ["crew"] }));
@@ -92,8 +93,8 @@ impl HttpNode {
     }
 }
 
-impl Caller {
-    /// Imports an export again. The first errand of a run imports it, and then changes and deletes its records, while
+impl ScriptRunner {
+    /// Repeats an import. The first such script in a run imports the records and then changes and deletes them, while
     /// a partitioned peer repeats the import.
     pub async fn repeat_import(&mut self) -> Result<()> {
         let node = self.http()?.clone();
@@ -122,22 +123,22 @@ impl Caller {
     }
 
     async fn change_imported_records(&mut self, node: &HttpNode) -> Result<()> {
-        self.hold(access_of("unchanged", "logbook"))?;
-        self.hold(password_of("demoted", PASSWORD))?;
+        self.track(access_of("unchanged", "logbook"))?;
+        self.track(password_of("demoted", PASSWORD))?;
         for (credential, why) in [
             (password_of("departed", PASSWORD), "the user was deleted"),
             (password_of("rekeyed", PASSWORD), "the password was changed"),
             (access_of("unchanged", "retired"), "the app was deleted"),
             (access_of("demoted", "logbook"), "the user was removed from the group"),
         ] {
-            let number = self.hold(credential)?;
-            self.ledger.end(Tie::Credential(number), why);
+            let number = self.track(credential)?;
+            self.ledger.end(Dependency::Credential(number), why);
         }
         for path in DELETED.into_iter().chain(["users/demoted/groups/crew"]) {
             node.delete(path).await?;
         }
         node.admin_api(Method::PATCH, "users/rekeyed", &json!({ "password": NEW_PASSWORD })).await?.json()?;
-        self.hold(password_of("rekeyed", NEW_PASSWORD)).map(drop)
+        self.track(password_of("rekeyed", NEW_PASSWORD)).map(drop)
     }
 
     /// One import grants roles with the `administrators` option. Later imports on a peer try every way without it.
@@ -194,13 +195,13 @@ impl Caller {
         peer.expect_no_role(&name, NEW_PASSWORD).await
     }
 
-    /// Imports users and apps that must stay closed, and one of each that must work. Every later errand checks them.
+    /// Imports users and apps that must stay blocked, and one of each that must work. Every later script checks them.
     pub async fn import_closed_records(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let [group, skipped, complete, open] = ["team", "skipped", "complete", "open"].map(|it| node.unique_name(it));
         let totp =
             json!({ "secret": "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", "algorithm": "MD5", "digits": 6, "period": 30 });
-        let key = Key(self.ledger.errands);
+        let key = Key(self.ledger.script_count);
         let passkey = json!({
             "credential_id": base64url(&key.point()[..]),
             "public_key": base64url(&key.cose()[..]),
@@ -237,7 +238,7 @@ impl Caller {
         node.admin_api(Method::PUT, &format!("users/{complete}/groups/{}", GROUPS[0]), &Value::Null).await?.json()?;
 
         let (users, name) = (closed_users.clone(), complete.clone());
-        self.hold(Credential::new("an import with incomplete records".into(), move |probe, _| {
+        self.track(Credential::new("an import with incomplete records".into(), move |probe, _| {
             for (name, _, why) in &users {
                 ensure!(probe.log_in(name, PASSWORD).is_none(), "the password of {name} is accepted, although {why}");
             }

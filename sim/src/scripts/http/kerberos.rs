@@ -3,14 +3,14 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use symbolon_core::admin::SetDisabled;
-use symbolon_core::testkit::kerberos::Wrapping;
+use symbolon_core::testkit::kerberos::TokenFraming;
 
 use super::browser::SESSION;
 use super::sign_in::SIGN_IN;
 use super::*;
 use crate::scripts::kerberos::{REALM, USERS, ticket};
 
-const BUTTON: &str = "/ui/sign-in/kerberos";
+const SIGN_IN_PATH: &str = "/ui/sign-in/kerberos";
 const USER: &str = USERS[0];
 
 fn with_token(path: &str, token: &[u8]) -> HttpRequest {
@@ -20,7 +20,7 @@ fn with_token(path: &str, token: &[u8]) -> HttpRequest {
 impl HttpNode {
     /// A token with a new authenticator.
     fn token_of(&self, principal: &str) -> Vec<u8> {
-        self.one_of(&Wrapping::ALL).token(&ticket(principal), self.probe().unique().as_bytes())
+        self.one_of(&TokenFraming::ALL).token(&ticket(principal), self.probe().unique().as_bytes())
     }
 
     fn running_nodes(&self) -> impl Iterator<Item = HttpNode> {
@@ -41,20 +41,20 @@ impl HttpNode {
     async fn negotiate(&self, browser: &mut Browser, path: &str) -> Result<String> {
         self.browse(browser, get(path)).await?.expect(401)?.form(SIGN_IN)?;
         let (ticket, authenticator) = (ticket(&format!("{USER}@{REALM}")), self.probe().unique());
-        let token = |wrapping: Wrapping| wrapping.token(&ticket, authenticator.as_bytes());
-        self.browse(browser, with_token(path, &token(self.one_of(&Wrapping::ALL)))).await?.expect(200)?;
+        let token = |wrapping: TokenFraming| wrapping.token(&ticket, authenticator.as_bytes());
+        self.browse(browser, with_token(path, &token(self.one_of(&TokenFraming::ALL)))).await?.expect(200)?;
         let session = browser.session(&self.probe()).context("a valid Kerberos ticket opens no session")?;
         ensure!(session.user == USER && session.amr == ["wia"], "a Kerberos session has the wrong user or method");
         self.await_agreement().await;
         let nodes: Vec<HttpNode> = self.running_nodes().collect();
-        for (wrapping, node) in Wrapping::ALL.into_iter().zip(nodes.iter().cycle()) {
+        for (wrapping, node) in TokenFraming::ALL.into_iter().zip(nodes.iter().cycle()) {
             node.expect_form(&token(wrapping), "a replayed Kerberos token").await?;
         }
         Ok(browser.cookie(SESSION).unwrap_or_default().to_owned())
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn sign_in_with_kerberos(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let set_keytabs =
@@ -74,7 +74,7 @@ impl Caller {
     async fn use_tickets(&mut self, node: &HttpNode) -> Result<()> {
         for (token, what) in [
             (b"NTLMSSP\0\x01\0\0\0".to_vec(), "an NTLM message"),
-            (Wrapping::Spnego.token(b"forged", b"forged"), "a forged ticket"),
+            (TokenFraming::Spnego.token(b"forged", b"forged"), "a forged ticket"),
             (node.token_of(&format!("{USER}@OTHER.EXAMPLE")), "a ticket of another realm"),
             (node.token_of(&format!("{}@{REALM}", self.name())), "a ticket with a local user's name"),
         ] {
@@ -83,7 +83,7 @@ impl Caller {
 
         let mut browser = Browser::default();
         let cookie = node.negotiate(&mut browser, SIGN_IN).await?;
-        let (number, request) = (self.hold_kerberos_session(&cookie)?, self.add_portal().await?);
+        let (number, request) = (self.track_kerberos_session(&cookie)?, self.add_portal().await?);
         ensure!(self.probe().authorizes(&request, &cookie), "a Kerberos session does not open an app");
         let is_fresh = self.probe().authorizes(&request.with("max_age", "3600"), &cookie)
             || !node.browse(&mut browser, get("/ui/upstream/partner/tie")).await?.leads_to(SIGN_IN);
@@ -93,23 +93,23 @@ impl Caller {
         self.end_everywhere(node, number, "the user signed out").await?;
         let page = node.browse(&mut browser, get(SIGN_IN)).await?;
         ensure!(page.status == 200, "the sign-in page requests a ticket right after signing out");
-        ensure!(page.text.contains(BUTTON), "the sign-in page does not offer Kerberos after signing out");
+        ensure!(page.text.contains(SIGN_IN_PATH), "the sign-in page does not offer Kerberos after signing out");
 
-        let cookie = node.negotiate(&mut browser, BUTTON).await?;
-        let number = self.hold_kerberos_session(&cookie)?;
+        let cookie = node.negotiate(&mut browser, SIGN_IN_PATH).await?;
+        let number = self.track_kerberos_session(&cookie)?;
         self.ask(SetDisabled { name: USER.into(), disabled: true }).await?;
         self.end_everywhere(node, number, "the user was disabled").await?;
         node.expect_form(&node.token_of(&format!("{USER}@{REALM}")), "a disabled user's ticket").await?;
         self.ask(SetDisabled { name: USER.into(), disabled: false }).await.map(drop)
     }
 
-    fn hold_kerberos_session(&mut self, cookie: &str) -> Result<usize> {
+    fn track_kerberos_session(&mut self, cookie: &str) -> Result<usize> {
         let cookie = cookie.to_owned();
-        self.hold(Credential::new("a Kerberos session".into(), move |probe, _| Ok(probe.opens(&cookie))))
+        self.track(Credential::new("a Kerberos session".into(), move |probe, _| Ok(probe.accepts_cookie(&cookie))))
     }
 
     async fn end_everywhere(&mut self, node: &HttpNode, number: usize, why: &'static str) -> Result<()> {
-        self.ledger.end(Tie::Credential(number), why);
+        self.ledger.end(Dependency::Credential(number), why);
         node.await_agreement().await;
         node.running_nodes().try_for_each(|node| self.ledger.present_just_ended(&node.probe()))
     }

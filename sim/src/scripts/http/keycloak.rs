@@ -1,4 +1,5 @@
-//! An errand with an app from Keycloak, which must receive its realm's issuer exactly while the realm's URLs are on.
+//! A script for an app migrated from Keycloak, which must receive its realm's issuer if and only if the realm's URLs
+//! are enabled.
 
 use symbolon_core::oauth::challenge;
 use symbolon_core::state::Capability;
@@ -10,17 +11,17 @@ use crate::scripts::keys::claims_of;
 
 const SECRET: &str = "the-secret-of-an-app-from-keycloak";
 const VERIFIER: &str = "the-verifier-of-an-app-from-keycloak-0123456789";
-const BACK: &str = "https://shop.example/orders/7";
+const REDIRECT_URI: &str = "https://shop.example/orders/7";
 const REALM: &str = "/realms/acme";
 const PROTOCOL: &str = "/realms/acme/protocol/openid-connect";
 
 /// An app, and the browser of a user who is signed in.
-struct Shop {
+struct KeycloakApp {
     id: String,
     browser: Browser,
 }
 
-impl Shop {
+impl KeycloakApp {
     async fn post(&self, node: &HttpNode, path: &str, fields: &[(&str, &str)]) -> Result<Page> {
         let credentials = [("client_id", self.id.as_str()), ("client_secret", SECRET)];
         node.send(post_form(path, &[&credentials[..], fields].concat())).await
@@ -29,7 +30,7 @@ impl Shop {
     /// Gets a code at one node and redeems it at another, through the realm's URLs.
     async fn sign_in(&mut self, [first, second]: [&HttpNode; 2], issuer: &str) -> Result<Value> {
         let query = format!(
-            "client_id={}&response_type=code&scope=openid&redirect_uri={BACK}&code_challenge_method=S256&\
+            "client_id={}&response_type=code&scope=openid&redirect_uri={REDIRECT_URI}&code_challenge_method=S256&\
              code_challenge={}",
             self.id,
             challenge(VERIFIER)
@@ -37,7 +38,7 @@ impl Shop {
         let page = first.browse(&mut self.browser, get(&format!("{PROTOCOL}/auth?{query}"))).await?.expect(303)?;
         let next = page.header("location").strip_prefix(ISSUER).context("the browser leaves the cluster")?;
         let page = first.browse(&mut self.browser, get(next)).await?.expect(303)?;
-        let response = page.header("location").strip_prefix(BACK).and_then(|rest| rest.strip_prefix('?'));
+        let response = page.header("location").strip_prefix(REDIRECT_URI).and_then(|rest| rest.strip_prefix('?'));
         let response: BTreeMap<String, String> = serde_urlencoded::from_str(response.unwrap_or_default())?;
         let code = response.get("code").context("an app from Keycloak gets no code")?;
         ensure!(response.get("iss").is_some_and(|iss| iss == issuer), "the iss parameter has the wrong issuer");
@@ -45,7 +46,7 @@ impl Shop {
         let form = [
             ("grant_type", "authorization_code"),
             ("code", code.as_str()),
-            ("redirect_uri", BACK),
+            ("redirect_uri", REDIRECT_URI),
             ("code_verifier", VERIFIER),
         ];
         self.post(second, &format!("{PROTOCOL}/token"), &form).await?.json()
@@ -67,7 +68,7 @@ impl Shop {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Turns a realm's URLs on, uses them on two nodes, and turns them off.
     pub async fn use_keycloak_urls(&mut self) -> Result<()> {
         let node = &self.http()?.clone();
@@ -90,7 +91,7 @@ impl Caller {
         let (base, realms) = (node.one_of(&[ISSUER, "https://sso.example/auth"]), ["acme"]);
         let settings = json!({ "values": { "realms": realms, "base_url": base } });
         node.fresh_admin_api(Method::PUT, "settings/keycloak", &settings).await?.json()?;
-        let mut shop = Shop { browser: node.sign_in_as(Browser::default(), &id, OWN_PASSWORD).await?, id };
+        let mut shop = KeycloakApp { browser: node.sign_in_as(Browser::default(), &id, OWN_PASSWORD).await?, id };
         node.await_agreement().await;
 
         let (issuer, token_path) = (format!("{base}{REALM}"), format!("{PROTOCOL}/token"));

@@ -1,5 +1,5 @@
-//! The errand of an LDAP app, over real connections: what its bind account and its users can read, and what ends their
-//! access on every node.
+//! A script for an LDAP app over real connections. It checks what the bind account and users can read, and that
+//! revocations apply on every node.
 
 use ldap3_proto::control::LdapControl;
 use ldap3_proto::proto::{
@@ -7,20 +7,21 @@ use ldap3_proto::proto::{
     LdapSearchScope,
 };
 use symbolon_core::admin::{
-    CreateGiven, DeleteClient, DeleteGroup, EditGroup, EndSessions, Given, SetDenial, SetDisabled, new_client,
+    ClientOptions, CreateClientWithOptions, DeleteClient, DeleteGroup, EditGroup, EndSessions, SetDenial,
+    SetDisabled, new_client,
 };
 use symbolon_core::apps::ldap::{Bind, BindFault, ConfirmBind, Dn};
 use symbolon_core::login::{CreateAppPassword, LogIn};
 
 use super::roles::OWN_PASSWORD;
 use super::*;
-use crate::worlds::turmoil_mode::LdapConnection;
+use crate::modes::turmoil_mode::LdapConnection;
 
 /// The wrong passwords that a node allows for one user.
 const GUESSES: usize = 10;
 
-/// An LDAP app that admits two of three users, and exists for one errand.
-struct Site {
+/// A temporary LDAP app that allows two of three users.
+struct LdapFixture {
     node: HttpNode,
     id: String,
     secret: String,
@@ -30,7 +31,7 @@ struct Site {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ending {
+enum RevocationCause {
     SignOut,
     Disabling,
     Denial,
@@ -64,7 +65,7 @@ pub(crate) async fn send_once(on: &LdapConnection, request: LdapMsg) -> Result<R
     Ok((code, dns, next))
 }
 
-impl Site {
+impl LdapFixture {
     fn connect(&self, node: usize) -> LdapConnection {
         self.node.gateway.connect_ldap(node)
     }
@@ -86,7 +87,7 @@ impl Site {
         Ok(send_once(on, bind(user_dn(&self.id, user), password)).await?.0 == LdapResultCode::Success)
     }
 
-    async fn bound(&self, node: usize, dn: String, password: &str) -> Result<LdapConnection> {
+    async fn connect_and_bind(&self, node: usize, dn: String, password: &str) -> Result<LdapConnection> {
         let connection = self.connect(node);
         let (code, ..) = self.send(&connection, bind(dn, password)).await?;
         ensure!(code == LdapResultCode::Success, "a valid LDAP bind is rejected");
@@ -94,11 +95,11 @@ impl Site {
     }
 
     async fn as_user(&self, node: usize, user: &str, password: &str) -> Result<LdapConnection> {
-        self.bound(node, user_dn(&self.id, user), password).await
+        self.connect_and_bind(node, user_dn(&self.id, user), password).await
     }
 
     async fn as_service(&self, node: usize) -> Result<LdapConnection> {
-        self.bound(node, format!("cn=service,dc={},dc=symbolon", self.id), &self.secret).await
+        self.connect_and_bind(node, format!("cn=service,dc={},dc=symbolon", self.id), &self.secret).await
     }
 
     fn search(&self, ctrl: Vec<LdapControl>) -> LdapMsg {
@@ -148,7 +149,7 @@ impl Site {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn use_ldap(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         // The modelled older release lacks LDAP as it lacks API tokens.
@@ -162,10 +163,10 @@ impl Caller {
         node.add_own_user(&colleague, &[&id]).await?;
         node.add_own_user(&outsider, &[]).await?;
         let secret = self.create_ldap_app(&id, json!({ "for": [id] })).await?;
-        let site = Site { node, id, secret, member, colleague, outsider };
+        let site = LdapFixture { node, id, secret, member, colleague, outsider };
         site.node.await_agreement().await;
         site.check_reading().await?;
-        for ending in [Ending::SignOut, Ending::Disabling, Ending::Denial] {
+        for ending in [RevocationCause::SignOut, RevocationCause::Disabling, RevocationCause::Denial] {
             self.end_ldap_access(&site, ending).await.with_context(|| format!("after {ending:?}"))?;
         }
         self.guess_over_ldap(&site).await?;
@@ -178,17 +179,19 @@ impl Caller {
         self.ask(DeleteClient { id: site.id.clone() }).await?;
         ensure!(site.users(&service).await?.is_none(), "the bind account of a deleted app still searches");
         self.ask(DeleteGroup { name: site.id.clone() }).await?;
-        self.hold_ldap_password(&site.node.unique_name("contacts")).await
+        self.track_ldap_password(&site.node.unique_name("contacts")).await
     }
 
     /// Returns the app's secret.
     async fn create_ldap_app(&self, id: &str, rule: Value) -> Result<String> {
         let client = new_client(&json!({ "client_name": id, "ldap": true }))?;
-        let created = self.ask(CreateGiven(client, Given { id: Some(id.to_owned()), rule, secret: None })).await?;
+        let created = self
+            .ask(CreateClientWithOptions(client, ClientOptions { id: Some(id.to_owned()), rule, secret: None }))
+            .await?;
         Ok(created.secret.context("an LDAP app has no secret")?.to_string())
     }
 
-    async fn sign_in_for_app_password(&self, site: &Site, user: &str) -> Result<String> {
+    async fn sign_in_for_app_password(&self, site: &LdapFixture, user: &str) -> Result<String> {
         let passed = self.ask(LogIn { username: user.to_owned(), password: OWN_PASSWORD.to_owned().into() }).await?;
         let session = passed.signed_in().context("a second factor is required, but the user has none")?.session;
         let name = format!("phone-{}", self.probe().unique());
@@ -197,7 +200,7 @@ impl Caller {
     }
 
     /// Each ending closes the user's open connections on every node, and refuses their app password.
-    async fn end_ldap_access(&self, site: &Site, ending: Ending) -> Result<()> {
+    async fn end_ldap_access(&self, site: &LdapFixture, ending: RevocationCause) -> Result<()> {
         let (user, nodes) = (&site.member, 0..site.node.gateway.nodes());
         let app_password = self.sign_in_for_app_password(site, user).await?;
         site.node.await_agreement().await;
@@ -208,9 +211,9 @@ impl Caller {
             }
         }
         let set = async |is_set: bool| match ending {
-            Ending::SignOut => self.ask(EndSessions { user: user.clone() }).await,
-            Ending::Disabling => self.ask(SetDisabled { name: user.clone(), disabled: is_set }).await,
-            Ending::Denial => {
+            RevocationCause::SignOut => self.ask(EndSessions { user: user.clone() }).await,
+            RevocationCause::Disabling => self.ask(SetDisabled { name: user.clone(), disabled: is_set }).await,
+            RevocationCause::Denial => {
                 let (user, client) = (user.clone(), site.id.clone());
                 self.ask(SetDenial { user, client, denied: is_set, by: "operator".into() }).await
             }
@@ -223,17 +226,17 @@ impl Caller {
         for node in nodes {
             let connection = site.connect(node);
             ensure!(!site.accepts(&connection, user, &app_password).await?, "a revoked app password still binds");
-            if ending != Ending::SignOut {
+            if ending != RevocationCause::SignOut {
                 ensure!(!site.accepts(&connection, user, OWN_PASSWORD).await?, "a blocked user still binds");
                 let listed = site.users(&site.as_service(node).await?).await?;
                 ensure!(listed == site.dns(&[&site.colleague]), "an LDAP app still lists a blocked user");
             }
         }
-        if ending == Ending::SignOut { Ok(()) } else { set(false).await }
+        if ending == RevocationCause::SignOut { Ok(()) } else { set(false).await }
     }
 
     /// Failed binds block further guesses, but neither the sign-in page nor an app password.
-    async fn guess_over_ldap(&self, site: &Site) -> Result<()> {
+    async fn guess_over_ldap(&self, site: &LdapFixture) -> Result<()> {
         let (here, user) = (site.node.index, &site.colleague);
         site.node.await_agreement().await;
         let connection = site.connect(here);
@@ -247,21 +250,26 @@ impl Caller {
         site.as_user(here, user, &app_password).await.map(drop).context("an app password after failed LDAP binds")
     }
 
-    /// Records the person's password at an LDAP app in the ledger, so that later errands present it.
-    async fn hold_ldap_password(&mut self, app: &str) -> Result<()> {
+    /// Records the user's password for an LDAP app in the ledger, so that later scripts present it.
+    async fn track_ldap_password(&mut self, app: &str) -> Result<()> {
         self.create_ldap_app(app, json!({})).await?;
         let (who, password) = (self.who, self.account().password.clone());
         let dn = Dn::parse(&user_dn(app, &self.name())).context("a DN is invalid")?;
         let credential = Credential::new(format!("{who}'s password over LDAP"), move |probe, ledger| {
             let bound = probe.ask(Bind { dn: dn.clone(), password: password.clone().into() });
             let bound = bound.and_then(|unconfirmed| probe.ask(ConfirmBind(unconfirmed)));
-            let has_factor = ledger.people.get(&who).is_some_and(|account| account.authenticator.is_some());
+            let has_factor = ledger.users.get(&who).is_some_and(|account| account.authenticator.is_some());
             if !has_factor && !ledger.requires_two_factors && !matches!(bound, Err(BindFault::Unavailable)) {
                 return Ok(bound.is_ok());
             }
             ensure!(bound.is_err(), "an LDAP bind bypasses the second factor");
             Ok(probe.log_in(who, &password).is_some())
         });
-        self.hold(credential.ends_with([Tie::Password(who), Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+        self.track(
+            credential
+                .ends_with([Dependency::Password(who), Dependency::Account(who)])
+                .needs(Precondition::Enabled(who)),
+        )
+        .map(drop)
     }
 }

@@ -1,10 +1,10 @@
-//! An errand about password links that the node sends by mail: from the help desk, and for a forgotten password.
+//! A script for emailed password links, requested by the help desk or through the forgotten-password form.
 
 use symbolon_core::testkit::USER;
 
 use super::roles::{HELP_DESK, OWN_PASSWORD};
 use super::*;
-use crate::worlds::turmoil_mode::Message;
+use crate::modes::turmoil_mode::Message;
 
 /// The mails that a user gets in a row for a forgotten password.
 const REMINDERS: usize = 3;
@@ -93,7 +93,7 @@ impl HttpNode {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn request_link_by_mail(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("reader");

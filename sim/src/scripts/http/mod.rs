@@ -1,8 +1,8 @@
-//! Errands over HTTP, in turmoil mode. Each real request of an errand becomes what a user, an app or an administrator
-//! would send: a form on a page, a call of an OAuth endpoint, or a call of the admin API. Where the node offers several
-//! ways, one is chosen at random. Every response is checked for its cookies, headers and redirects.
+//! Runs scripts over HTTP in turmoil mode. Each request becomes what a user, app or administrator would send: a form
+//! submission, an OAuth request or an admin API call. If there are several ways, one is chosen at random. The
+//! cookies, headers and redirects of every response are checked.
 //!
-//! This module also has the errands that exist only over HTTP, such as trying every route in one role.
+//! This module also contains the HTTP-only scripts, such as trying every route in one role.
 
 mod account;
 mod admin;
@@ -43,26 +43,26 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use hyper::Method;
-use symbolon_core::ask::{Question, typed};
 use symbolon_core::crypto::Crypto;
+use symbolon_core::request::{Question, downcast_answer};
 
 use self::browser::Browser;
 use self::page::Page;
 pub use self::routes::check_route_table;
 use super::*;
+use crate::modes::client::http::HttpRequest;
+use crate::modes::core_mode::crypto::{SeededRandom, crypto};
+use crate::modes::turmoil_mode::{Gateway, PeerLinks};
 use crate::plan::KeyedRng;
-use crate::worlds::client::http::HttpRequest;
-use crate::worlds::core_mode::crypto::{Source, crypto};
-use crate::worlds::turmoil_mode::{Gateway, PeerLinks};
 
 /// The pause before a request is repeated after a 503, and the most repetitions. A node returns 503 for names that it
 /// does not know until it has reached its peers again.
 const RETRY_MS: u64 = 200;
 const RETRIES: usize = 25;
-/// Text that errands put into names and parameters. It must never reach a page unescaped.
+/// Markup that scripts put into names and parameters. It must never reach a page unescaped.
 const MARKUP: &str = "\"><evil>";
 
-/// The browsers of a run, which keep their cookies from one errand to the next.
+/// The browsers of a run, which keep their cookies between scripts.
 #[derive(Default)]
 pub struct Browsers {
     /// The browser of each session, by session ID.
@@ -76,40 +76,40 @@ pub struct Browsers {
     script: Browser,
     /// Browsers of an administrator and a help desk member that stay signed in, and so become stale.
     long_lived: [Browser; 2],
-    /// The number of errands so far.
+    /// The number of scripts so far.
     errands: u64,
 }
 
 type QueuedRequest = Pin<Box<dyn Future<Output = ()>>>;
 
-/// The HTTP interface of one node, during one errand.
+/// The HTTP interface of one node, for the duration of one script.
 #[derive(Clone)]
 pub struct HttpNode {
     pub(super) gateway: Gateway,
     pub(super) index: usize,
     browsers: Rc<RefCell<Browsers>>,
-    errand: Rc<ErrandState>,
+    errand: Rc<ScriptState>,
 }
 
-struct ErrandState {
+struct ScriptState {
     chance: Cell<KeyedRng>,
     crypto: Crypto,
     /// Requests to a peer, which are sent before the next request to this node.
     at_peer: RefCell<Vec<QueuedRequest>>,
     /// Requests that are sent at the same time as the next one.
     beside: RefCell<Vec<QueuedRequest>>,
-    /// The first response that broke a rule. It fails the errand even if the errand expected a refusal.
+    /// The first response that violated a rule. It fails the script even if a refusal was expected.
     violation: RefCell<Option<String>>,
 }
 
 impl HttpNode {
     pub(super) fn new(gateway: Gateway, index: usize, browsers: Rc<RefCell<Browsers>>, variant: u64) -> HttpNode {
         browsers.borrow_mut().errands += 1;
-        // The errand's own probes count their seeds up from 1, and unique values must differ from theirs.
+        // The script's own probes count their seeds up from 1, and unique values must differ from theirs.
         let seed = u64::MAX - browsers.borrow().errands;
-        let errand = ErrandState {
+        let errand = ScriptState {
             chance: Cell::new(KeyedRng::of(variant, 1)),
-            crypto: crypto(Arc::new(Source::new(seed))),
+            crypto: crypto(Arc::new(SeededRandom::new(seed))),
             at_peer: RefCell::default(),
             beside: RefCell::default(),
             violation: RefCell::default(),
@@ -118,24 +118,24 @@ impl HttpNode {
     }
 
     /// Sends the HTTP requests that correspond to a question. A question without any goes to the node's driver.
-    pub(super) async fn pose<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+    pub(super) async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
         match self.send_question(&question).await? {
-            Some(answer) => Ok(typed::<Q>(answer)),
+            Some(answer) => Ok(downcast_answer::<Q>(answer)),
             None => self.gateway.ask_driver(self.index, question).await,
         }
     }
 
-    pub(super) fn pose_beside(&self, question: impl Question) {
+    pub(super) fn spawn_request(&self, question: impl Question) {
         let node = self.clone();
-        self.errand.beside.borrow_mut().push(Box::pin(async move { drop(node.pose(question).await) }));
+        self.errand.beside.borrow_mut().push(Box::pin(async move { drop(node.request(question).await) }));
     }
 
-    pub(super) fn pose_at_peer(&self, question: impl Question) {
+    pub(super) fn spawn_at_peer(&self, question: impl Question) {
         if self.gateway.links() == PeerLinks::Open {
             self.gateway.set_links(PeerLinks::Delayed);
         }
         let peer = HttpNode { index: (self.index + 1) % self.gateway.nodes(), ..self.clone() };
-        self.errand.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.pose(question).await) }));
+        self.errand.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.request(question).await) }));
     }
 
     async fn send_to_peer(&self) {
@@ -158,14 +158,14 @@ impl HttpNode {
         self.gateway.await_agreement().await;
     }
 
-    /// Ends the errand with the first rule that a response broke, if there is one.
+    /// Returns the first rule violation by a response as an error, if there was one.
     pub(super) fn verdict(&self) -> Result<()> {
         self.errand.at_peer.take();
         self.errand.beside.take();
         self.errand.violation.take().map_or(Ok(()), |violation| bail!(violation))
     }
 
-    /// Remembers a failure, so that the errand cannot mistake it for an expected refusal.
+    /// Records a failure, so that the script cannot mistake it for an expected refusal.
     fn record<T>(&self, outcome: Result<T>) -> Result<T> {
         if let Err(error) = &outcome
             && !error.is::<Unavailable>()
@@ -210,7 +210,7 @@ impl HttpNode {
         self.gateway.now(self.index).wall.seconds()
     }
 
-    /// A name that no other errand of the run uses.
+    /// Returns a name that no other script in the run uses.
     fn unique_name(&self, prefix: &str) -> String {
         format!("{prefix}{}", self.browsers.borrow().errands)
     }
@@ -234,8 +234,8 @@ impl HttpNode {
 #[error("{0} returns 503")]
 struct Unavailable(String);
 
-impl Caller {
-    /// The HTTP interface, for errands that exist only in turmoil mode.
+impl ScriptRunner {
+    /// The HTTP interface, for scripts that run only in turmoil mode.
     fn http(&self) -> Result<&HttpNode> {
         self.replica.http().context("this operation requires HTTP: run the plan with `--world turmoil`")
     }

@@ -1,4 +1,4 @@
-//! Renames through the console and the admin API, and an errand about the profile section of the account page.
+//! Renames through the console and the admin API, and a script for the account page's profile section.
 
 use symbolon_core::admin::{RenameGroup, RenameUser};
 
@@ -35,7 +35,7 @@ impl HttpNode {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn edit_own_profile(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("editor");

@@ -1,21 +1,21 @@
 //! The OAuth endpoints over HTTP, and the pages on which a user answers an app: consent and device confirmation.
 
-use symbolon_core::admin::{Manage, ManageRegistration};
+use symbolon_core::admin::{ManageRegistration, RegistrationAction};
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{Allow, AnswerDevice, Authorization, Authorize, TakeBack, TokenReply};
+use symbolon_core::oauth::{AnswerDevice, Authorization, Authorize, GrantConsent, RevokeConsent, TokenReply};
 use zeroize::Zeroizing;
 
 use super::browser::SESSION;
 use super::sign_in::{AnswerOf, SIGN_IN};
 use super::*;
-use crate::scripts::keys::{altered, claims_of};
+use crate::scripts::keys::{claims_of, tamper};
 use crate::scripts::request::Request;
 
 pub(super) const CONSENT: &str = "/ui/consent";
 /// Apps must receive their logout tokens within this time after a sign-out.
 const LOGOUT_MS: u64 = 1000;
 
-pub(super) fn bearing(request: HttpRequest, token: &str) -> HttpRequest {
+pub(super) fn with_bearer(request: HttpRequest, token: &str) -> HttpRequest {
     HttpRequest { authorization: Some(format!("Bearer {token}")), ..request }
 }
 
@@ -99,7 +99,7 @@ impl HttpNode {
         }
     }
 
-    pub(super) async fn consent(&self, Allow { request, cookie }: &Allow) -> AnswerOf<Allow> {
+    pub(super) async fn consent(&self, GrantConsent { request, cookie }: &GrantConsent) -> AnswerOf<GrantConsent> {
         let form = post_form(CONSENT, &[("request", request), ("answer", "allow")]);
         let page = self.browse(&mut self.browser_with(Some(cookie)), form).await?;
         let next = page.next().and_then(|address| Some(address.strip_prefix("/authorize?")?.to_owned()));
@@ -122,7 +122,7 @@ impl HttpNode {
         let request = with_json(Method::POST, "/register", document);
         let answer = self.send(request.clone()).await?.json().unwrap_or_default();
         ensure!(answer["registration_access_token"].is_null(), "an app was registered without a token");
-        self.send(bearing(request, permit)).await?.json()
+        self.send(with_bearer(request, permit)).await?.json()
     }
 
     pub(in crate::scripts) async fn register_without_token(&self, document: &Value) -> Result<Value> {
@@ -130,7 +130,10 @@ impl HttpNode {
     }
 
     /// Revokes consent for a client that has no page in the console.
-    pub(in crate::scripts) async fn revoke_mcp_client(&self, TakeBack { user, client }: &TakeBack) -> Result<()> {
+    pub(in crate::scripts) async fn revoke_mcp_client(
+        &self,
+        RevokeConsent { user, client }: &RevokeConsent,
+    ) -> Result<()> {
         let is_done = self.admin_api_accepts(Method::DELETE, &format!("users/{user}/apps/{client}")).await?;
         ensure!(is_done, "an MCP client's access to {user}'s account cannot be revoked");
         Ok(())
@@ -138,11 +141,11 @@ impl HttpNode {
 
     pub(super) async fn manage_registration(&self, question: &ManageRegistration) -> AnswerOf<ManageRegistration> {
         let (method, body) = match &question.wish {
-            Manage::Read => (Method::GET, &Value::Null),
-            Manage::Replace(document) => (Method::PUT, document),
-            Manage::Delete => (Method::DELETE, &Value::Null),
+            RegistrationAction::Read => (Method::GET, &Value::Null),
+            RegistrationAction::Replace(document) => (Method::PUT, document),
+            RegistrationAction::Delete => (Method::DELETE, &Value::Null),
         };
-        let request = bearing(with_json(method, &format!("/register/{}", question.id), body), &question.token);
+        let request = with_bearer(with_json(method, &format!("/register/{}", question.id), body), &question.token);
         self.answer(question, async { Ok(self.send(request).await?.json().ok()) }).await
     }
 
@@ -191,14 +194,14 @@ impl HttpNode {
         if probe.introspect(ledger, App::Auditor, token) != probe.later(5).introspect(ledger, App::Auditor, token) {
             return Ok(());
         }
-        let request = Request { certificate: None, ..Request::bearing(&probe, ledger, app, token) };
-        let mut call = bearing(post_form("/userinfo", &[]), token);
+        let request = Request { certificate: None, ..Request::userinfo(&probe, ledger, app, token) };
+        let mut call = with_bearer(post_form("/userinfo", &[]), token);
         if let Some(proof) = request.signed_proof(&probe.unique()) {
             ensure!(!self.send(call.clone()).await?.is_success(), "userinfo accepts a DPoP token without a proof");
             (call.authorization, call.headers) = (Some(format!("DPoP {token}")), vec![("dpop", proof)]);
         } else if self.once_in(2) {
             call = if self.once_in(2) {
-                bearing(get("/userinfo"), token)
+                with_bearer(get("/userinfo"), token)
             } else {
                 post_form("/userinfo", &[("access_token", token)])
             };
@@ -215,7 +218,7 @@ impl HttpNode {
         );
         self.send(get(&format!("/userinfo?access_token={token}"))).await?.expect(401)?;
         let by = self.one_of(&[App::Auditor, App::Auditor, App::Stranger]);
-        let request = Request::by(&probe, ledger, by, "/introspect").with("token", token);
+        let request = Request::from_app(&probe, ledger, by, "/introspect").with("token", token);
         let found = self.post_as_app("/introspect", &request).await?.json()?;
         let expected = probe.introspect(ledger, by, token).unwrap_or_else(|| json!({ "active": false }));
         ensure!(found == expected, "the introspection response over HTTP differs from the core's result");
@@ -223,7 +226,7 @@ impl HttpNode {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Presents one session cookie and one access token of the ledger over HTTP. Probes have already checked the
     /// core's answers for all credentials.
     pub async fn present_over_http(&self) -> Result<()> {
@@ -232,7 +235,7 @@ impl Caller {
         };
         if !sessions.is_empty() {
             let cookie = &sessions[node.below(sessions.len())].cookie;
-            node.present_session(&if node.once_in(8) { altered(cookie) } else { cookie.to_string() }).await?;
+            node.present_session(&if node.once_in(8) { tamper(cookie) } else { cookie.to_string() }).await?;
         }
         // The latest tokens are the most likely to be valid.
         if let Some(grant) = grants.iter().rev().nth(node.below(2)) {

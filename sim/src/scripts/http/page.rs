@@ -3,8 +3,8 @@
 use hyper::HeaderMap;
 
 use super::*;
-use crate::worlds::client::browser::between;
-use crate::worlds::client::http::Reply;
+use crate::modes::client::browser::between;
+use crate::modes::client::http::Reply;
 
 /// The most characters of a URL or a body that a failure message repeats.
 const EXCERPT_CHARS: usize = 100;

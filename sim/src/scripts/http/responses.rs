@@ -1,5 +1,4 @@
-//! Rules that every HTTP response must follow, whichever errand caused it: security headers, caching, CORS, escaping,
-//! and redirects.
+//! Rules for every HTTP response: security headers, caching, CORS, escaping and redirects.
 
 use super::browser::SetCookie;
 use super::*;
@@ -16,7 +15,7 @@ const CROSS_ORIGIN: [&str; 9] = [
     "/api/pkeys",
     "/.well-known/",
 ];
-/// The ends of such paths that errands request below the URL of a Keycloak realm.
+/// The suffixes of the cross-origin paths that scripts request under a Keycloak realm's URL.
 const REALM_CROSS_ORIGIN: [&str; 4] = ["/token", "/openid-configuration", "/logout", "/realms/acme"];
 /// Parts of a JSON response that mark it as containing a secret or a user's claims.
 const SECRETS: [&str; 9] = [
@@ -79,8 +78,8 @@ fn check_cors(request: &HttpRequest, page: &Page) -> Result<()> {
     Ok(())
 }
 
-/// A browser may be sent only to a page of the node or to a registered address. Errands register no host with `evil`
-/// in its name.
+/// Checks that a redirect leads only to the node or a registered URI. Scripts never register a host whose name
+/// contains `evil`.
 pub(super) fn check_destination(address: &str) -> Result<()> {
     let before_query = address.split(['?', '#']).next().unwrap_or_default();
     let is_allowed = match before_query.strip_prefix('/') {

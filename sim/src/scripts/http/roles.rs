@@ -9,14 +9,14 @@ use super::browser::SESSION;
 use super::routes::{self, Access, Route};
 use super::sign_in::SIGN_IN;
 use super::*;
+use crate::modes::ADMINS;
+use crate::modes::client::api::segment;
 use crate::scripts::ledger::MARGIN_S;
 use crate::scripts::request::Request;
-use crate::worlds::ADMINS;
-use crate::worlds::client::api::segment;
 
 /// The help desk member of the run.
 pub(super) const HELP_DESK: &str = "helpdesk";
-/// The password of all users that HTTP errands create for themselves.
+/// The password of all users that HTTP scripts create.
 pub(super) const OWN_PASSWORD: &str = "single-operation password";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -276,7 +276,7 @@ impl Visitor<'_> {
 }
 
 impl HttpNode {
-    /// Adds a user with a verified address, for the errand's own use.
+    /// Adds a user with a verified address, for use by this script only.
     pub(super) async fn add_own_user(&self, name: &str, groups: &[&str]) -> Result<()> {
         let email = format!("{name}@example.org");
         let mut user = json!({ "username": name, "name": MARKUP, "email": email, "email_verified": true });
@@ -284,7 +284,7 @@ impl HttpNode {
         self.admin_api(Method::POST, "users", &user).await?.json().map(drop)
     }
 
-    /// Keeps an administrator and a help desk member signed in, so that later errands have stale sessions.
+    /// Keeps an administrator and a help desk member signed in, so that later scripts have stale sessions.
     pub(in crate::scripts) async fn keep_long_lived_sessions(&self) -> Result<()> {
         if self.browsers.borrow().long_lived[1].cookie(SESSION).is_none() {
             self.add_own_user(HELP_DESK, &[HELPERS]).await?;
@@ -380,7 +380,7 @@ impl HttpNode {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn try_routes(&mut self) -> Result<()> {
         check_route_table()?;
         let node = &self.http()?.clone();

@@ -30,8 +30,8 @@ pub(super) enum Access {
 
 /// The methods, the path, the required access, and a valid body: JSON if it starts with a brace, otherwise a form.
 ///
-/// `{user}`, `{group}`, `{app}`, `{scope}` and `{sid}` stand for things that the errand creates, `{unknown}` for a name
-/// that does not exist, and `{=text}` for a path parameter with that value. A route has several rows if the required
+/// `{user}`, `{group}`, `{app}`, `{scope}` and `{sid}` stand for objects that the script creates, `{unknown}` for a
+/// nonexistent name, and `{=text}` for a path parameter with that value. A route has several rows if the required
 /// access depends on the request.
 type Row = (&'static str, &'static str, Access, &'static str);
 
@@ -409,7 +409,7 @@ fn pattern(method: &Method, path: &str) -> String {
 /// Checks that the table lists exactly the routes of the node's router.
 pub fn check_route_table() -> Result<()> {
     static SERVED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-        crate::worlds::turmoil_mode::route_list().iter().map(|(method, path)| pattern(method, path)).collect()
+        crate::modes::turmoil_mode::route_list().iter().map(|(method, path)| pattern(method, path)).collect()
     });
     compare(&SERVED)
 }

@@ -4,14 +4,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use symbolon_core::admin::SetDenial;
 use symbolon_core::apps::saml::{CreateSamlCertificate, DeleteSamlCertificate, SignOn, SignOnStep, Status};
-use symbolon_core::ask::Refusal;
+use symbolon_core::request::Refusal;
 
 use super::browser::SESSION;
 use super::sign_in::SIGN_IN;
 use super::*;
+use crate::modes::client::browser::between;
 use crate::scripts::request::Request;
-use crate::scripts::sessions::SignedIn;
-use crate::worlds::client::browser::between;
+use crate::scripts::sessions::BrowserSession;
 
 const ENTITY_ID: &str = "https://sp.example/metadata";
 const ACS: &str = "https://sp.example/acs";
@@ -21,7 +21,7 @@ const REQUEST_ID: &str = "_request";
 struct ServiceProvider {
     node: HttpNode,
     app: String,
-    session: SignedIn,
+    session: BrowserSession,
 }
 
 /// DEFLATE with one uncompressed block.
@@ -105,7 +105,7 @@ impl ServiceProvider {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Registers an app for this operation. `None` if the user cannot sign in, or a member runs an older version.
     async fn service_provider(&mut self, prefix: &str) -> Result<Option<ServiceProvider>> {
         let node = self.http()?.clone();
@@ -121,32 +121,32 @@ impl Caller {
     }
 
     /// Records that a session gets assertions for an app, on every node and for as long as the session is valid.
-    fn hold_saml_access(&mut self, ServiceProvider { app, session, .. }: &ServiceProvider) -> Result<usize> {
+    fn track_saml_access(&mut self, ServiceProvider { app, session, .. }: &ServiceProvider) -> Result<usize> {
         let (app, cookie, who) = (app.clone(), session.cookie.clone(), session.who);
         let credential = Credential::new(format!("{who}'s SAML sign-in"), move |probe, _| {
             let question =
                 SignOn { app: app.clone(), query: format!("client_id={app}"), cookie: Some(cookie.clone()) };
             Ok(matches!(probe.ask(question), SignOnStep::Respond(response) if response.status == Status::Success))
         });
-        let credential = credential.of(who).ends_with([Tie::Credential(session.number)]);
-        self.hold(credential.needs(Gate::MeetsPolicy(who, session.factors)).until(session.expires_s()))
+        let credential = credential.for_user(who).ends_with([Dependency::Credential(session.number)]);
+        self.track(credential.needs(Precondition::MeetsPolicy(who, session.factors)).until(session.expires_s()))
     }
 
     /// The user signs in to two apps. They keep one for later operations to end, and are denied the other.
     pub async fn saml_sign_in(&mut self) -> Result<()> {
         let Some(kept) = self.service_provider("saml").await? else { return Ok(()) };
         ensure!(kept.certificates().await? == [kept.sign_in().await?], "the metadata lists another certificate");
-        self.hold_saml_access(&kept)?;
+        self.track_saml_access(&kept)?;
         let page = kept.request("AssertionConsumerServiceURL='https://evil.example/acs'").await?;
         ensure!(page.status == 400, "a SAML response is sent to a URL that is not registered");
         let page = kept.request("ForceAuthn='true'").await?;
         ensure!(page.leads_to(SIGN_IN), "an existing session satisfies ForceAuthn");
 
         let Some(closed) = self.service_provider("closed").await? else { return Ok(()) };
-        let number = self.hold_saml_access(&closed)?;
+        let number = self.track_saml_access(&closed)?;
         let denial = SetDenial { client: closed.app.clone(), ..self.denial(true) };
         self.ask(denial).await?;
-        self.ledger.end(Tie::Credential(number), "the user has since been denied access to the app");
+        self.ledger.end(Dependency::Credential(number), "the user has since been denied access to the app");
         ensure!(closed.request("").await?.status == 403, "a denied user gets a SAML response");
         Ok(())
     }
@@ -167,7 +167,7 @@ impl Caller {
         if self.replica.has_peer() {
             self.replica.await_agreement().await;
             self.replica.isolate();
-            self.replica.pose_at_peer(DeleteSamlCertificate { id: third.clone() });
+            self.replica.spawn_at_peer(DeleteSamlCertificate { id: third.clone() });
             provider.change(Method::POST, &format!("clients/{app}/certificates/{third}/activate")).await?;
             self.replica.rejoin().await;
             let signer = provider.sign_in().await.context("after a concurrent deletion of the certificate")?;

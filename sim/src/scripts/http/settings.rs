@@ -1,6 +1,6 @@
-//! Errands about replicated settings, through the admin API: saving, concurrent edits, and removing a provider.
+//! Scripts that change replicated settings through the admin API: saving, concurrent edits and removing a provider.
 
-use symbolon_core::login::{LogInFromUpstream, OpenSession, Vouched};
+use symbolon_core::login::{ExternalIdentity, LogInFromUpstream, OpenSession};
 use symbolon_core::state::Capability;
 
 use super::*;
@@ -30,7 +30,7 @@ fn provider_at(host: &str) -> Value {
 
 /// An administrator who has just signed in, with access to every node.
 struct Administrator {
-    /// The errand's node first.
+    /// All nodes, starting with the script's own.
     nodes: Vec<HttpNode>,
     browser: Browser,
 }
@@ -73,7 +73,7 @@ impl Administrator {
     }
 
     /// Waits until the nodes agree, and returns the values of a section, which must be the same on all of them.
-    async fn agreed(&self, section: &str) -> Result<Value> {
+    async fn converged_section(&self, section: &str) -> Result<Value> {
         self.nodes[0].rejoin().await;
         let mut all = Vec::new();
         for node in 0..self.nodes.len() {
@@ -84,7 +84,7 @@ impl Administrator {
         Ok(all.swap_remove(0))
     }
 
-    /// Separates the errand's node from its peers. Returns the two sides, in random order.
+    /// Isolates the script's node. Returns the two sides in random order.
     fn partition(&self) -> [usize; 2] {
         let node = &self.nodes[0];
         node.gateway.set_links(node.one_of(&[PeerLinks::Cut, PeerLinks::Delayed]));
@@ -93,7 +93,7 @@ impl Administrator {
 
     /// Requires that every node sends mail through this host, and has never used a password with another host.
     async fn expect_mail_at(&self, host: &str) -> Result<()> {
-        let values = self.agreed("mail").await?;
+        let values = self.converged_section("mail").await?;
         ensure!(values["server"] == format!("smtps://{host}"), "the mail server is {values}, expected {host}");
         for (index, node) in self.nodes.iter().enumerate() {
             self.call(index, Method::POST, "mail/test", &json!({ "to": "reader@example.org" })).await?.json()?;
@@ -110,34 +110,34 @@ impl Administrator {
 
     /// Sends changes that must be refused by a save and by a test alike.
     async fn expect_refusals(&self, section: &str, changes: &[(&str, Value)]) -> Result<()> {
-        let before = self.agreed(section).await?;
+        let before = self.converged_section(section).await?;
         for (flaw, values) in changes {
             for (method, path) in [(Method::PATCH, section.to_owned()), (Method::POST, format!("{section}/test"))] {
                 let page = self.write(self.nodes[0].below(self.nodes.len()), method, &path, values.clone()).await?;
                 page.expect(400).with_context(|| format!("changing {section} {flaw}"))?;
             }
         }
-        ensure!(self.agreed(section).await? == before, "a refused change altered {section}");
+        ensure!(self.converged_section(section).await? == before, "a refused change altered {section}");
         Ok(())
     }
 
     /// Signs in through a provider at this node, and returns the session cookie.
     async fn sign_in(&self, node: usize, provider: &str) -> Result<String> {
         let claims = [("preferred_username".to_owned(), json!(provider))].into_iter().collect();
-        let who = Vouched { upstream: provider.into(), subject: "1".into(), claims, authenticated: None };
-        let passed = self.nodes[node].pose(LogInFromUpstream(who)).await?;
+        let who = ExternalIdentity { upstream: provider.into(), subject: "1".into(), claims, authenticated: None };
+        let passed = self.nodes[node].request(LogInFromUpstream(who)).await?;
         let passed = passed.context("a sign-in through a saved provider is rejected")?;
         Ok(passed.signed_in().context("a user without a second factor is asked for one")?.cookie.to_string())
     }
 
     /// The number of nodes that accept a session cookie.
-    fn accepting(&self, cookie: &str) -> usize {
+    fn count_accepting(&self, cookie: &str) -> usize {
         let accepts = |node: &&HttpNode| node.probe().ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok();
         self.nodes.iter().filter(accepts).count()
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     /// Saves a mail server, which must apply on every node until the next one is saved, also across restarts.
     pub async fn save_settings(&mut self) -> Result<()> {
         let node = self.http()?.clone();
@@ -189,7 +189,7 @@ impl Caller {
             "allowed_groups": ["staff", "guests"],
         });
         admin.write(0, Method::PATCH, &section, lax).await?.json()?;
-        admin.agreed(&section).await?;
+        admin.converged_section(&section).await?;
         for ((side, host), trust) in
             admin.partition().into_iter().zip(&hosts).zip([&strict, &json!({ "title": "Edited" })])
         {
@@ -197,13 +197,13 @@ impl Caller {
             admin.write(side, Method::PATCH, &section, trust.clone()).await?.json()?;
             node.gateway.sleep(LATER_MS).await;
         }
-        let merged = admin.agreed(&section).await?;
+        let merged = admin.converged_section(&section).await?;
         let is_strict = ["new_users", "groups", "allowed_groups"].iter().all(|key| merged[key] == strict[key]);
         ensure!(
             is_strict && merged["trust_email"] != true && merged["pkce"] != false,
             "concurrent edits of a provider result in settings that one side did not allow: {merged}"
         );
-        let mail = admin.agreed("mail").await?;
+        let mail = admin.converged_section("mail").await?;
         let winner = hosts.into_iter().find(|host| mail["server"] == format!("smtps://{host}"));
         let winner = winner.with_context(|| format!("concurrent edits result in a third mail server: {mail}"))?;
         admin.expect_mail_at(&winner).await?;
@@ -222,7 +222,10 @@ impl Caller {
         admin.expect_refusals(&section, &refused).await?;
         let mut cookies = vec![admin.sign_in(admin.nodes.len() - 1, &name).await?];
         node.await_agreement().await;
-        ensure!(admin.accepting(&cookies[0]) == admin.nodes.len(), "a node rejects the session of a provider's user");
+        ensure!(
+            admin.count_accepting(&cookies[0]) == admin.nodes.len(),
+            "a node rejects the session of a provider's user"
+        );
         if admin.nodes.len() > 1 {
             let [removing, editing] = admin.partition();
             admin.remove(removing, &section).await?;
@@ -232,9 +235,9 @@ impl Caller {
         } else {
             admin.remove(0, &section).await?;
         }
-        ensure!(admin.agreed(&section).await?.is_null(), "a concurrent edit restored a removed provider");
+        ensure!(admin.converged_section(&section).await?.is_null(), "a concurrent edit restored a removed provider");
         ensure!(
-            cookies.iter().all(|cookie| admin.accepting(cookie) == 0),
+            cookies.iter().all(|cookie| admin.count_accepting(cookie) == 0),
             "a session from a removed provider is still accepted"
         );
         ensure!(admin.sign_in(0, &name).await.is_err(), "a user signed in through a removed provider");

@@ -1,28 +1,28 @@
 //! Signing in and out over HTTP: passwords, second factors, passkeys and password links.
 
 use symbolon_core::admin::EndSession;
-use symbolon_core::login::webauthn::Answer;
+use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::*;
 use zeroize::Zeroizing;
 
 use super::browser::{LINK, SESSION, TICKET, TRUSTED};
 use super::*;
 use crate::scripts::keys::base64url;
-use crate::scripts::sessions::{SESSION_S, STAYING_S};
+use crate::scripts::sessions::{PERSISTENT_SESSION_S, SESSION_S};
 
 pub(super) const SIGN_IN: &str = "/ui/sign-in";
-pub(super) const SECOND_STEP: &str = "/ui/sign-in/second";
+pub(super) const SECOND_FACTOR_PATH: &str = "/ui/sign-in/second";
 
 pub(super) type AnswerOf<Q> = Result<<Q as Question>::Answer>;
 
 impl Browser {
     fn session_lifetime_s(&self) -> u64 {
-        if self.stays { STAYING_S } else { SESSION_S }
+        if self.stays { PERSISTENT_SESSION_S } else { SESSION_S }
     }
 }
 
 /// A WebAuthn response as the script of a page sends it.
-pub(crate) fn credential_json(Answer { id, response }: &Answer) -> Value {
+pub(crate) fn credential_json(PublicKeyCredential { id, response }: &PublicKeyCredential) -> Value {
     json!({ "rawId": base64url(id), "response": {
         "clientDataJSON": base64url(&response.client_data),
         "attestationObject": base64url(&response.attestation_object),
@@ -66,7 +66,7 @@ impl HttpNode {
     }
 
     /// The session that a browser just got by signing in. Its lifetime must be the one that the user chose.
-    pub(super) fn new_session(&self, browser: &Browser) -> Result<LoggedIn> {
+    pub(super) fn new_session(&self, browser: &Browser) -> Result<IssuedSession> {
         let logged_in = self.keep_session(browser)?;
         let (left_s, chosen_s) = (logged_in.session.expires.seconds() - self.now_s(), browser.session_lifetime_s());
         let choice = if browser.stays { "with" } else { "without" };
@@ -79,7 +79,7 @@ impl HttpNode {
     }
 
     /// Stores a browser that must have a valid session, and returns that session.
-    pub(super) fn keep_session(&self, browser: &Browser) -> Result<LoggedIn> {
+    pub(super) fn keep_session(&self, browser: &Browser) -> Result<IssuedSession> {
         let session = browser.session(&self.probe()).or_else(|| browser.link_session(&self.probe()));
         let session = session.context("the browser did not receive a valid session cookie")?;
         match (browser.stays, browser.keeps_session_after_closing()) {
@@ -92,7 +92,7 @@ impl HttpNode {
         let mut browsers = self.browsers.borrow_mut();
         browsers.signed_in.insert(session.sid, browser.clone());
         browsers.latest = browser.clone();
-        Ok(LoggedIn { cookie: browser.cookie(SESSION).unwrap_or_default().to_owned().into(), session })
+        Ok(IssuedSession { cookie: browser.cookie(SESSION).unwrap_or_default().to_owned().into(), session })
     }
 
     /// The lifetime that the user chose for a session. A session from the node's driver gets a browser here.
@@ -129,7 +129,7 @@ impl HttpNode {
         question: &LogIn,
         cookie: &str,
         stays: bool,
-    ) -> Result<Passed> {
+    ) -> Result<FirstFactorResult> {
         let mut browser = Browser::default().with_cookie(SESSION, cookie);
         browser.stays = stays;
         Ok(Box::pin(self.log_in_with(browser, question)).await??)
@@ -144,32 +144,33 @@ impl HttpNode {
                 browser.is_script = false;
                 page = self.enter_password(&mut browser, "", credentials).await?;
             }
-            if page.leads_to(SECOND_STEP) {
-                return Ok(Some(Passed::Half(self.keep_ticket(browser, former.as_deref())?)));
+            if page.leads_to(SECOND_FACTOR_PATH) {
+                return Ok(Some(FirstFactorResult::Half(self.keep_ticket(browser, former.as_deref())?)));
             }
             ensure!(
                 page.is_success() || browser.cookie(SESSION) == former.as_deref(),
                 "a session cookie was set after a failed sign-in"
             );
-            page.is_success().then(|| self.new_session(&browser).map(Passed::In)).transpose()
+            page.is_success().then(|| self.new_session(&browser).map(FirstFactorResult::In)).transpose()
         };
         self.answer(question, send).await
     }
 
-    pub(super) async fn show_second_factor(&self, question: &ShowSecondFactor) -> AnswerOf<ShowSecondFactor> {
+    pub(super) async fn submit_second_factor(&self, question: &VerifySecondFactor) -> AnswerOf<VerifySecondFactor> {
         let FactorProof::Code(code) = &question.proof else {
             bail!("a trusted-browser cookie cannot be submitted as a form field")
         };
         let known = self.browsers.borrow_mut().half_way.remove(question.ticket.as_str());
         let mut browser = known.unwrap_or_else(|| Browser::default().with_cookie(TICKET, &question.ticket));
         let send = async {
-            let path = if code.len() > 6 { "/ui/sign-in/recovery" } else { SECOND_STEP };
+            let path = if code.len() > 6 { "/ui/sign-in/recovery" } else { SECOND_FACTOR_PATH };
             let page = self.browse(&mut browser, get(&format!("{path}?to=/ui/account"))).await?;
             if page.status != 200 {
                 return Ok(None);
             }
             let trust = self.one_of(&["on", "", ""]);
-            let page = self.submit(&mut browser, &page, SECOND_STEP, &[("code", code), ("trust", trust)]).await?;
+            let page =
+                self.submit(&mut browser, &page, SECOND_FACTOR_PATH, &[("code", code), ("trust", trust)]).await?;
             if page.status != 200 {
                 return Ok(None);
             }
@@ -248,10 +249,10 @@ impl HttpNode {
         let mut ticket = None;
         let send = async {
             let page = self.open_link(&mut browser, &question.link).await?;
-            ticket = page.leads_to(SECOND_STEP).then(|| self.keep_ticket(browser, None)).transpose()?;
+            ticket = page.leads_to(SECOND_FACTOR_PATH).then(|| self.keep_ticket(browser, None)).transpose()?;
             Ok(page.status < 400)
         };
-        Ok(self.compare(question, send).await?.map(|opened| Opened { ticket, ..opened }))
+        Ok(self.compare(question, send).await?.map(|opened| LinkInfo { ticket, ..opened }))
     }
 
     pub(super) async fn use_link(&self, question: &UseLink) -> Result<bool> {

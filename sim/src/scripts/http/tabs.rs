@@ -1,17 +1,17 @@
-//! An errand in which two users share one browser. The first user's page stays open in one tab while the second user
-//! opens a link or signs in in another. The first tab's form must never act on the second user.
+//! A script in which two users share a browser. The first user's page stays open while the second opens a link or
+//! signs in in another tab. The first tab's form must never act on the second user.
 
 use super::browser::SESSION;
 use super::mail::link_in;
 use super::oauth::CONSENT;
 use super::roles::OWN_PASSWORD;
-use super::sign_in::SECOND_STEP;
+use super::sign_in::SECOND_FACTOR_PATH;
 use super::*;
 use crate::scripts::authorization::parameters;
 
 const DEVICE: &str = "/ui/device/confirm";
 
-/// One browser, and two users whom the errand has created for itself.
+/// A browser shared by two users, both created for this script.
 struct Tabs<'a> {
     node: &'a HttpNode,
     browser: Browser,
@@ -76,7 +76,7 @@ impl Tabs<'_> {
         let redirect = self.enter_password(self.first.clone()).await?;
         let page = self.node.follow(&mut self.browser, &redirect).await?.expect(200)?;
         self.enter_password(self.second.clone()).await?;
-        self.expect_refusal(&page, SECOND_STEP, &[("code", &codes[0])]).await
+        self.expect_refusal(&page, SECOND_FACTOR_PATH, &[("code", &codes[0])]).await
     }
 
     async fn allow_app(&mut self) -> Result<()> {
@@ -95,7 +95,7 @@ impl Tabs<'_> {
         let app = json!({ "client_id": id, "client_name": MARKUP, "token_endpoint_auth_method": "none", "grant_types": grants });
         node.admin_api(Method::POST, "clients", &app).await?.json()?;
         let begun = node.send(post_form("/device_authorization", &[("client_id", &id)])).await?;
-        // Earlier errands may have exhausted the rate limits of this address.
+        // Earlier scripts may have exhausted this address's rate limits.
         if begun.status == 429 {
             return Ok(());
         }
@@ -110,7 +110,7 @@ impl Tabs<'_> {
     }
 }
 
-impl Caller {
+impl ScriptRunner {
     pub async fn share_browser(&mut self) -> Result<()> {
         let node = self.http()?;
         let (first, second) = (node.unique_name("first"), node.unique_name("second"));

@@ -1,7 +1,7 @@
 //! Sends administrative requests as the step's caller: the operator, a signed-in user, or a script with an API token.
 
 use symbolon_core::admin::{AuthenticateApiToken, OnBehalfOf};
-use symbolon_core::ask::{Actor, Question, Refusal};
+use symbolon_core::request::{Actor, Question, Refusal};
 use symbolon_core::state::TokenRole;
 
 use super::api_tokens::{self, API_TOKEN};
@@ -156,13 +156,14 @@ impl Admin<'_> {
                 let mut request = post_encoded(&path, fields);
                 if is_page {
                     let page = cx.browse(session, get(&path)).await?;
-                    request = page.form(&path).map_err(|_| Stop::Refused(page.outline()))?.submit(&path, &[]);
+                    request =
+                        page.form(&path).map_err(|_| OperationError::Refused(page.outline()))?.submit(&path, &[]);
                 }
                 let page = cx.browse(session, request).await?;
                 return if page.confirms_change() {
                     Ok(Value::Null)
                 } else {
-                    Err(Stop::Inconclusive(page.outline()))
+                    Err(OperationError::Inconclusive(page.outline()))
                 };
             }
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use symbolon_core::login::{CreateAppPassword, RevokeAppPasswords};
 
 use super::*;
+use crate::modes::client::api::basic;
 use crate::workload::credential::Condition;
-use crate::worlds::client::api::basic;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-app-password", 4, "USER creates an app password for APP", |cx| Box::pin(create(cx)))

@@ -1,7 +1,7 @@
 //! Administrators manage apps, and who may use them.
 
 use symbolon_core::admin::*;
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::oauth::RevokeConsent;
 
 use super::admin::Admin;
 use super::*;
@@ -50,7 +50,7 @@ pub(super) fn profile(app: &str) -> Value {
 
 pub(super) async fn define_scopes(admin: &Admin<'_>) -> Outcome {
     for scope in ["read", "write", "register_clients"] {
-        let question = PutPlain { kind: collection("scopes"), id: scope.into(), fields: json!({}) };
+        let question = PutItem { kind: collection("scopes"), id: scope.into(), fields: json!({}) };
         admin.request().send(admin.change(question, api(format!("PUT scopes/{scope}"), json!({})))).await?;
     }
     Ok(())
@@ -66,10 +66,13 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
         body.as_object_mut().map(|fields| fields.remove("keycloak_realm"));
     }
     let route = api("POST clients", body.clone());
-    let given = Given::take(&mut body)?;
+    let given = ClientOptions::take(&mut body)?;
     // The access rule and the denials of a deleted app with this ID still apply.
     let request = admin.request().needs(!exists(app)).sets(exists(app), true).sets(is_read_only(app), false);
-    request.may_revoke([whole_app(app)]).send(admin.change(CreateGiven(new_client(&body)?, given), route)).await
+    request
+        .may_revoke([whole_app(app)])
+        .send(admin.change(CreateClientWithOptions(new_client(&body)?, given), route))
+        .await
 }
 
 async fn delete(cx: &Client) -> Outcome {
@@ -121,7 +124,7 @@ async fn revoke_access(cx: &Client) -> Outcome {
             return admin.http(route.or_button(format!("people/{user}/end"), format!("app={app}"))).await.map(drop);
         }
         admin.actor().await?;
-        cx.ask(TakeBack { user: user.into(), client: app.into() }).await
+        cx.ask(RevokeConsent { user: user.into(), client: app.into() }).await
     };
     admin.request().certain_if(exists(app)).revokes([access(user, app)]).send(send).await
 }

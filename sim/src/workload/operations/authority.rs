@@ -1,7 +1,7 @@
 //! Attempts to act as an administrator with a limited caller's credentials, or with an earlier authentication.
 
 use symbolon_core::admin::{EditGroup, OnBehalfOf};
-use symbolon_core::ask::Actor;
+use symbolon_core::request::Actor;
 
 use super::admin::Admin;
 use super::api_tokens::API_TOKEN;
@@ -22,7 +22,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
 
 /// A request that has passed authentication. Probes commit it in every later state. Its details are its actor.
 static SLOW_REQUEST: CredentialType = CredentialType::secret("authenticated request", |_, _| {
-    Box::pin(async { Err(Stop::Inconclusive("the request is not authenticated again".into())) })
+    Box::pin(async { Err(OperationError::Inconclusive("the request is not authenticated again".into())) })
 })
 .probe_only();
 

@@ -8,9 +8,9 @@ use super::admin::Response;
 use super::oauth::{ACCESS_TOKEN, kid_of};
 use super::*;
 use crate::checks::{Moment, Observation, RecoveryStep};
+use crate::modes::turmoil_mode::read_invitation;
 use crate::scripts::keys::base64url;
 use crate::workload::model::Model;
-use crate::worlds::turmoil_mode::read_invitation;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("end-everything", 1, "CALLER revokes all sessions in the cluster", |cx| Box::pin(end_everything(cx))),
@@ -49,7 +49,11 @@ pub(in crate::workload) fn observe_recovery(model: &mut Model, moment: Moment<'_
 
 async fn end_everything(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    admin.request().revokes([cluster()]).send(admin.change(EndEverything, api("DELETE sessions", Value::Null))).await
+    admin
+        .request()
+        .revokes([cluster()])
+        .send(admin.change(RevokeEverything, api("DELETE sessions", Value::Null)))
+        .await
 }
 
 /// A rotation revokes nothing.
@@ -78,7 +82,7 @@ async fn invite_node(cx: &Client) -> Outcome {
                 read_invitation(&text_in(&created, "invitation")?).map(|(_, invitation)| invitation)
             }
         };
-    let invitation = invitation.ok_or_else(|| Stop::Malformed("the invitation cannot be read".into()))?;
+    let invitation = invitation.ok_or_else(|| OperationError::Malformed("the invitation cannot be read".into()))?;
     let credential = NODE_INVITATION.of("", invitation.id(&cx.snapshot().crypto)).with((invitation, cx.node));
     // An invitation from an older member does not depend on its creator.
     if !cx.has_older_member() {
@@ -89,13 +93,13 @@ async fn invite_node(cx: &Client) -> Outcome {
 
 async fn join(cx: &Client, (invitation, inviter): &(Invitation, usize)) -> Outcome {
     if *inviter != cx.node {
-        return Err(Stop::Inconclusive("another node created the invitation".into()));
+        return Err(OperationError::Inconclusive("another node created the invitation".into()));
     }
     let node = cx.snapshot();
     let (key, newcomer) = (invitation.key(&node.crypto), IdentityKeys::generate(&node.crypto));
     let mut node = testkit::peer(&newcomer, &testkit::config(&node.view.config.cluster, "newcomer", "https"));
     node.terms.inviter = Some(invitation.fingerprint);
-    let (by_invitation, by_newcomer) = (key.sign(&joining(&node)), newcomer.signer().sign(&joining(&node)));
+    let (by_invitation, by_newcomer) = (key.sign(&join_message(&node)), newcomer.signer().sign(&join_message(&node)));
     cx.decide(Join { node, invitation: key.public(), by_invitation, by_newcomer }).await
 }
 

@@ -1,11 +1,11 @@
 //! Administrators edit single fields and list elements, and a pipeline applies files that never change.
 
-use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutPlain, RemovePlain, SetPolicies};
+use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutItem, RemoveItem, SetPolicies};
 use symbolon_core::state::{self, ObjectKind, View};
 
 use self::Target::{App, Group, Plain, Policies, Section, User};
 use super::admin::Admin;
-use super::provisioning::Planned;
+use super::provisioning::PlannedApply;
 use super::*;
 use crate::scripts::apps::collection;
 use crate::workload::fields::Field;
@@ -178,7 +178,7 @@ impl Target {
             Group => admin.change(EditGroup { name, fields }, route("PUT groups")).await,
             Plain(kind, _) => {
                 admin
-                    .change(PutPlain { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
+                    .change(PutItem { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
                     .await
             }
             Policies => {
@@ -227,7 +227,7 @@ async fn edit(cx: &Client, target: Target) -> Outcome {
     if is_created_by_edit && (deletes || shown.is_none()) {
         return add_or_delete(&admin, target, shown.is_none()).await;
     }
-    let shown = shown.ok_or_else(|| Stop::Skipped(format!("{} does not exist", target.name())))?;
+    let shown = shown.ok_or_else(|| OperationError::Skipped(format!("{} does not exist", target.name())))?;
     let patch = json!({ key: difference.toggle(&shown[key], &target.original()[key]) });
     let value = !difference.is_in(&shown[key]);
     let mut request = admin.request().may_revoke((key == "email").then(|| address(cx.user)));
@@ -249,7 +249,7 @@ async fn add_or_delete(admin: &Admin<'_>, target: Target, adds: bool) -> Outcome
     let send = async {
         match target {
             _ if adds => target.patch(admin, target.original()).await,
-            Plain(kind, id) => admin.change(RemovePlain { kind: collection(kind), id: id.into() }, route(kind)).await,
+            Plain(kind, id) => admin.change(RemoveItem { kind: collection(kind), id: id.into() }, route(kind)).await,
             Section(name) => sections::remove(admin, name).await,
             _ => admin.change(DeleteGroup { name: object.into() }, route("groups")).await,
         }
@@ -276,7 +276,9 @@ async fn apply(cx: &Client, target: Target) -> Outcome {
         User(user) => (ObjectKind::User, vec![is_disabled(user), is_member(user, STAFF)]),
         _ => (ObjectKind::Settings, vec![staff_policy(), role_policy()]),
     };
-    let Some(planned) = Planned::new(&admin, kind, name, target.original(), overwrite).await? else { return Ok(()) };
+    let Some(planned) = PlannedApply::new(&admin, kind, name, target.original(), overwrite).await? else {
+        return Ok(());
+    };
     let is_repeated = !overwrite && planned.is_owned() && cx.expects(is_applied(name)) == Some(true);
     facts.retain(|fact| cx.expects(fact.clone()) != Some(false));
     for (key, difference) in target.differences() {

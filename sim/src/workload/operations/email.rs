@@ -7,7 +7,7 @@ use super::edits::Target;
 use super::general_settings::forbids_address_changes;
 use super::links::LINK;
 use super::*;
-use crate::worlds::turmoil_mode::MailFault;
+use crate::modes::turmoil_mode::MailFault;
 
 /// How long the mail server fails, and the time until a node has tried each of them again.
 const OUTAGE_MS: u64 = 12_000;
@@ -51,7 +51,7 @@ pub(super) async fn receive(cx: &Client, to: &str) -> String {
 
 async fn mailed_link(cx: &Client, to: &str, path: &str) -> Outcome<String> {
     let link = receive(cx, to).await.split_whitespace().rfind(|word| word.contains(path)).map(str::to_owned);
-    link.ok_or_else(|| Stop::Inconclusive("no email arrives".into()))
+    link.ok_or_else(|| OperationError::Inconclusive("no email arrives".into()))
 }
 
 fn new_address(cx: &Client) -> String {
@@ -121,7 +121,9 @@ async fn forget_password(cx: &Client) -> Outcome {
             return mailed_link(cx, &format!("{user}@"), "/ui/link/").await;
         }
         let mailed = cx.ask(ForgotPassword { typed: user.into() }).await?;
-        mailed.map(|mailed| mailed.link.address.to_string()).ok_or_else(|| Stop::Refused("no email is sent".into()))
+        mailed
+            .map(|mailed| mailed.link.address.to_string())
+            .ok_or_else(|| OperationError::Refused("no email is sent".into()))
     };
     let url = cx.request().needs(is_active(user) & !has_role(user, ADMINS)).send(send).await?;
     let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
@@ -134,7 +136,7 @@ async fn forget_password(cx: &Client) -> Outcome {
 async fn outage(cx: &Client) -> Outcome {
     let server = cx.gateway().outside(cx.node);
     if server.mail_fault().is_some() {
-        return Err(Stop::Skipped("the mail server is already failing".into()));
+        return Err(OperationError::Skipped("the mail server is already failing".into()));
     }
     let fault = cx.one_of(&[MailFault::Unconfirmed, MailFault::Defers(cx.one_of(&["EHLO", "AUTH", "RCPT", "."]))]);
     *server.mail_fault() = Some(fault);

@@ -36,15 +36,16 @@ static RECOVERY_CODE: CredentialType = CredentialType::secret("recovery code", |
 .probe_only();
 
 static PASSKEY: CredentialType =
-    CredentialType::secret("passkey", |cx, it| Box::pin(async { touch(cx, it).await.map(drop) })).probe_only();
+    CredentialType::secret("passkey", |cx, it| Box::pin(async { assert_passkey(cx, it).await.map(drop) }))
+        .probe_only();
 
 async fn prove(cx: &Client, user: &str, proof: FactorProof) -> Outcome {
     let demand = DemandSecondFactor { session: cx.assume_session(user)?.session, is_permitted: false };
-    cx.decide(ShowSecondFactor { ticket: cx.decide(demand).await?.0, proof }).await.map(drop)
+    cx.decide(VerifySecondFactor { ticket: cx.decide(demand).await?.0, proof }).await.map(drop)
 }
 
 /// Completes a sign-in with a recovery code, since an authenticator app has only one code for every 30 seconds.
-pub(super) async fn second_step(cx: &Client, user: &'static str, ticket: &str) -> Outcome<Arc<Credential>> {
+pub(super) async fn second_factor(cx: &Client, user: &'static str, ticket: &str) -> Outcome<Arc<Credential>> {
     let ticket = cx.issue(TICKET.of(user, ticket).of_sign_in().needs(UNKNOWN).lasts(15 * MINUTE_S));
     let (code, trusts) = (cx.usable(&RECOVERY_CODE, user)?, !cx.once_in(3));
     let send = async {
@@ -55,11 +56,12 @@ pub(super) async fn second_step(cx: &Client, user: &'static str, ticket: &str) -
             );
             let page =
                 cx.send(HttpRequest { cookie: Some(format!("symbolon_ticket={}", ticket.secret)), ..form }).await?;
-            let session = page.cookie("symbolon_session").ok_or_else(|| Stop::Inconclusive(page.outline()))?;
+            let session =
+                page.cookie("symbolon_session").ok_or_else(|| OperationError::Inconclusive(page.outline()))?;
             return Ok((session, page.cookie("symbolon_trusted")));
         }
         let proof = FactorProof::Code(code.secret.clone().into());
-        let session = cx.decide(ShowSecondFactor { ticket: ticket.secret.clone().into(), proof }).await?.cookie;
+        let session = cx.decide(VerifySecondFactor { ticket: ticket.secret.clone().into(), proof }).await?.cookie;
         let trusted = cx.ask(TrustBrowser { user: user.into() }).await?.filter(|_| trusts);
         Ok((session.to_string(), trusted.as_deref().cloned()))
     };
@@ -88,7 +90,7 @@ async fn add_authenticator(cx: &Client) -> Outcome {
         }
         let session = cx.open(&session).await?;
         let started = cx.decide(SetUpAuthenticator { session: session.clone() }).await?;
-        cx.decide(NewAuthenticator { session, code: code(&started.secret)?, hidden: started.hidden }).await
+        cx.decide(ConfirmAuthenticator { session, code: code(&started.secret)?, hidden: started.hidden }).await
     };
     // A first factor does not end the links that the user created.
     let links = (cx.expects(has_factor(user)) != Some(false)).then(|| created_links(user));
@@ -109,21 +111,21 @@ fn recovery_codes(user: &str) -> Scope {
     Scope(format!("the recovery codes of {user}"))
 }
 
-async fn touch(cx: &Client, passkey: &Credential) -> Outcome<LoggedIn> {
-    let options = cx.decide(AskForPasskey { browser: "browser".to_owned().into() }).await?;
+async fn assert_passkey(cx: &Client, passkey: &Credential) -> Outcome<IssuedSession> {
+    let options = cx.decide(BeginPasskeyLogin { browser: "browser".to_owned().into() }).await?;
     cx.decide(Ceremony::new(*passkey.details(), &options, "browser").log_in()).await
 }
 
 async fn use_passkey(cx: &Client) -> Outcome {
     if let Ok(passkey) = cx.usable(&PASSKEY, cx.user) {
-        let logged_in = cx.with(&passkey).send(touch(cx, &passkey)).await?;
+        let logged_in = cx.with(&passkey).send(assert_passkey(cx, &passkey)).await?;
         cx.issue_session(cx.user, &logged_in.cookie, &Browser::default(), true);
         return Ok(());
     }
     let (session, key) = (cx.session_of(cx.user).await?, Key(cx.serial() as usize));
     let send = async {
         let session = cx.open(&session).await?;
-        let options = cx.decide(NewPasskey { session: session.clone() }).await?;
+        let options = cx.decide(BeginPasskeyRegistration { session: session.clone() }).await?;
         let answer = Ceremony::new(key, &options, "").registration().answer();
         cx.decide(AddPasskey { session, name: String::new(), answer }).await
     };

@@ -22,7 +22,7 @@ pub(super) fn forbids_address_changes() -> Condition {
 
 /// A node that has not met an older member yet would accept a restriction, and then exclude that member.
 fn require_current_members(cx: &Client) -> Outcome {
-    if cx.has_older_member() { Err(Stop::Skipped("a member runs an older release".into())) } else { Ok(()) }
+    if cx.has_older_member() { Err(OperationError::Skipped("a member runs an older release".into())) } else { Ok(()) }
 }
 
 async fn restrict_addresses(cx: &Client) -> Outcome {

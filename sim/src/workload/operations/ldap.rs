@@ -6,8 +6,8 @@ use symbolon_core::apps::ldap::{Bind, Binding, ConfirmBind, Dn};
 use super::app_passwords::APP_PASSWORD;
 use super::sessions::PASSWORD;
 use super::*;
+use crate::modes::turmoil_mode::LdapConnection;
 use crate::scripts::http::ldap::{self, send_once, user_dn};
-use crate::worlds::turmoil_mode::LdapConnection;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("ldap-bind", 3, "USER binds to APP over LDAP", |cx| Box::pin(connect(cx)))
@@ -33,7 +33,7 @@ const FILTERS: [&str; 6] = [
 static CONNECTION: CredentialType =
     CredentialType::new("LDAP connection", CredentialKind::LdapBinding, |cx, it| Box::pin(reuse(cx, it.details())));
 
-pub(super) enum Bound {
+pub(super) enum BoundConnection {
     Core(Binding),
     /// A socket, and its node.
     Socket(LdapConnection, usize),
@@ -42,12 +42,14 @@ pub(super) enum Bound {
 /// Sends a request, and returns the DNs in its response.
 async fn send(connection: &LdapConnection, request: LdapMsg) -> Outcome<Vec<String>> {
     let (code, dns, _) =
-        send_once(connection, request).await.map_err(|error| Stop::Inconclusive(error.to_string()))?;
+        send_once(connection, request).await.map_err(|error| OperationError::Inconclusive(error.to_string()))?;
     match code {
         LdapResultCode::Success => Ok(dns),
-        LdapResultCode::Unavailable => Err(Stop::Unavailable("LDAP result 52".into())),
-        LdapResultCode::Busy | LdapResultCode::UnwillingToPerform => Err(Stop::Inconclusive(format!("{code:?}"))),
-        _ => Err(Stop::Refused(format!("{code:?}"))),
+        LdapResultCode::Unavailable => Err(OperationError::Unavailable("LDAP result 52".into())),
+        LdapResultCode::Busy | LdapResultCode::UnwillingToPerform => {
+            Err(OperationError::Inconclusive(format!("{code:?}")))
+        }
+        _ => Err(OperationError::Refused(format!("{code:?}"))),
     }
 }
 
@@ -65,32 +67,35 @@ fn search(filter: &str, attributes: &[&str]) -> Outcome<LdapMsg> {
     Ok(LdapMsg { msgid: 2, op: LdapOp::SearchRequest(request), ctrl: Vec::new() })
 }
 
-pub(super) async fn bind(cx: &Client, credential: &Credential) -> Outcome<Bound> {
+pub(super) async fn bind(cx: &Client, credential: &Credential) -> Outcome<BoundConnection> {
     let dn = user_dn(MAIL, credential.user);
     if cx.is_http() {
         let connection = cx.gateway().connect_ldap(cx.node);
         return send(&connection, ldap::bind(dn, &credential.secret))
             .await
-            .map(|_| Bound::Socket(connection, cx.node));
+            .map(|_| BoundConnection::Socket(connection, cx.node));
     }
     let bind = Bind { dn: Dn::parse(&dn).expect("a valid DN"), password: credential.secret.clone().into() };
-    cx.decide(ConfirmBind(cx.decide(bind).await?)).await.map(Bound::Core)
+    cx.decide(ConfirmBind(cx.decide(bind).await?)).await.map(BoundConnection::Core)
 }
 
-async fn reuse(cx: &Client, bound: &Bound) -> Outcome {
+async fn reuse(cx: &Client, bound: &BoundConnection) -> Outcome {
     match bound {
-        Bound::Core(binding) => binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.stop()),
-        Bound::Socket(connection, node) if cx.is_http() && *node == cx.node && cx.once_in(2) => {
+        BoundConnection::Core(binding) => {
+            binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.stop())
+        }
+        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node && cx.once_in(2) => {
             let request =
                 LdapMsg { msgid: 2, op: LdapOp::ExtendedRequest(LdapWhoamiRequest {}.into()), ctrl: Vec::new() };
-            let replies = connection.send(request).await.map_err(|error| Stop::Inconclusive(error.to_string()))?;
+            let replies =
+                connection.send(request).await.map_err(|error| OperationError::Inconclusive(error.to_string()))?;
             let has_name = |op: &LdapOp| matches!(op, LdapOp::ExtendedResponse(it) if it.value.iter().any(|name| !name.is_empty()));
             refuse_unless(replies.iter().any(|reply| has_name(&reply.op)), "the connection is anonymous")
         }
-        Bound::Socket(connection, node) if cx.is_http() && *node == cx.node => {
+        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node => {
             refuse_unless(!send(connection, search(FILTERS[0], &[])?).await?.is_empty(), "the user's entry is hidden")
         }
-        Bound::Socket(..) => Err(Stop::Inconclusive("the connection is to another node".into())),
+        BoundConnection::Socket(..) => Err(OperationError::Inconclusive("the connection is to another node".into())),
     }
 }
 

@@ -53,9 +53,9 @@ async fn set_password(cx: &Client) -> Outcome {
                 .map(drop);
         }
         let page = cx.send(from_browser(&link, get("/ui/link"))).await?;
-        let form = page.form("/ui/link").map_err(|_| Stop::Refused(page.outline()))?;
+        let form = page.form("/ui/link").map_err(|_| OperationError::Refused(page.outline()))?;
         let page = cx.send(from_browser(&link, form.submit("/ui/link", &[("new", &secret)]))).await?;
-        page.cookie("symbolon_session").map(drop).ok_or_else(|| Stop::Inconclusive(page.outline()))
+        page.cookie("symbolon_session").map(drop).ok_or_else(|| OperationError::Inconclusive(page.outline()))
     };
     cx.with(&link).needs(!has_factor(link.user)).sets_password(link.user).send(send).await?;
     cx.issue_password(link.user, &secret);

@@ -37,14 +37,14 @@ pub(super) use self::authority::administer;
 pub(super) use self::cluster::observe_recovery;
 pub(crate) use self::providers::provider_response;
 pub(super) use self::providers::provider_settings;
-use super::client::{Client, Fault, Outcome, Pending, Stop};
+use super::client::{Client, Fault, OperationError, OperationFuture, Outcome};
 use super::credential::*;
 use super::population::*;
 use super::request::Request;
+use crate::modes::client::http::HttpRequest;
 use crate::scripts::http::page::Page;
 use crate::scripts::http::{get, post_encoded, post_form, text_in};
 use crate::scripts::{DAY_S, HOUR_S, MINUTE_S};
-use crate::worlds::client::http::HttpRequest;
 
 /// The operations of each file.
 const FEATURES: &[&[Operation]] = &[
@@ -92,14 +92,14 @@ pub(crate) struct Operation {
     pub after: &'static [&'static str],
     /// How long the plan must continue after the operation begins.
     pub duration_ms: u64,
-    pub(super) run: fn(&Client) -> Pending<'_>,
+    pub(super) run: fn(&Client) -> OperationFuture<'_>,
 }
 
 const fn operation(
     name: &'static str,
     weight: usize,
     title: &'static str,
-    run: fn(&Client) -> Pending<'_>,
+    run: fn(&Client) -> OperationFuture<'_>,
 ) -> Operation {
     Operation {
         name,
@@ -197,18 +197,18 @@ async fn present(cx: &Client) -> Outcome {
 /// Continues after a refusal. The invariants decide whether it was right.
 fn tolerate<T>(outcome: Outcome<T>) -> Outcome {
     match outcome {
-        Ok(_) | Err(Stop::Refused(_) | Stop::Inconclusive(_)) => Ok(()),
+        Ok(_) | Err(OperationError::Refused(_) | OperationError::Inconclusive(_)) => Ok(()),
         Err(stop) => Err(stop),
     }
 }
 
 fn refuse_unless(is_accepted: bool, why: impl Into<String>) -> Outcome {
-    if is_accepted { Ok(()) } else { Err(Stop::Refused(why.into())) }
+    if is_accepted { Ok(()) } else { Err(OperationError::Refused(why.into())) }
 }
 
 /// Fails the run unless a response has a property that does not depend on the state of the cluster.
 fn verify(is_right: bool, problem: &str) -> Outcome {
-    if is_right { Ok(()) } else { Err(Stop::Malformed(problem.to_owned())) }
+    if is_right { Ok(()) } else { Err(OperationError::Malformed(problem.to_owned())) }
 }
 
 /// The value of a parameter in a URL's query, or in a form.

@@ -8,9 +8,9 @@ use symbolon_core::oauth::*;
 
 use super::apps::{DEVICE_GRANT, MCP_URL, REDIRECT_URI, SECRET};
 use super::*;
+use crate::modes::client::api::basic;
 use crate::scripts::http::with_json;
 use crate::scripts::keys::claims_of;
-use crate::worlds::client::api::basic;
 
 pub(super) const CLIENTS: &[&str] = &[WIKI, PHONE, AGENT];
 pub(super) const ACCESS_S: u64 = 2 * HOUR_S;
@@ -54,7 +54,7 @@ static CODE: CredentialType = CredentialType::new("code", CredentialKind::Grant,
 .probe_only();
 
 static REFRESH_TOKEN: CredentialType = CredentialType::new("refresh token", CredentialKind::Grant, |cx, it| {
-    Box::pin(async { tokens(cx, it.app, &refreshing(it)).await.map(drop) })
+    Box::pin(async { tokens(cx, it.app, &refresh_form(it)).await.map(drop) })
 })
 .probe_only();
 
@@ -134,10 +134,10 @@ fn client_of(app: &str) -> (&str, &str) {
 }
 
 /// An app's request with its credentials, for HTTP and for the core.
-fn authenticated(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(HttpRequest, Presentation)> {
+fn authenticated(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(HttpRequest, ClientRequest)> {
     let form = format!("client_id={}&{form}", client_of(app).0);
     let authorization = (![PHONE, TOOLS].contains(&app)).then(|| basic(app, secret));
-    let presentation = Presentation::new(authorization.as_deref(), Form::parse(form.as_bytes())?);
+    let presentation = ClientRequest::new(authorization.as_deref(), Form::parse(form.as_bytes())?);
     Ok((HttpRequest { authorization, ..post_encoded(path, form) }, presentation))
 }
 
@@ -173,7 +173,7 @@ async fn use_access_token(cx: &Client, token: &Credential) -> Outcome {
 
 fn with_code(url: String) -> Outcome<String> {
     match parameter(&url, "error") {
-        Some(error) if error == "temporarily_unavailable" => Err(Stop::Unavailable(error)),
+        Some(error) if error == "temporarily_unavailable" => Err(OperationError::Unavailable(error)),
         error => refuse_unless(parameter(&url, "code").is_some(), error.unwrap_or("no code".into())).map(|()| url),
     }
 }
@@ -182,11 +182,13 @@ fn with_code(url: String) -> Outcome<String> {
 pub(super) fn redirect(answer: Authorization) -> Outcome<String> {
     Err(match answer {
         Authorization::Back(url) => return with_code(url),
-        Authorization::NotNow(why) => Stop::Unavailable(why.into()),
-        Authorization::Broken { problem, .. } => Stop::Refused(problem.into()),
-        Authorization::Barred(_) => Stop::Refused("access is denied".into()),
-        Authorization::Consent(_) => Stop::Refused("consent is required".into()),
-        Authorization::SignIn { .. } | Authorization::Post { .. } => Stop::Refused("a sign-in is required".into()),
+        Authorization::NotNow(why) => OperationError::Unavailable(why.into()),
+        Authorization::Broken { problem, .. } => OperationError::Refused(problem.into()),
+        Authorization::Barred(_) => OperationError::Refused("access is denied".into()),
+        Authorization::Consent(_) => OperationError::Refused("consent is required".into()),
+        Authorization::SignIn { .. } | Authorization::Post { .. } => {
+            OperationError::Refused("a sign-in is required".into())
+        }
     })
 }
 
@@ -197,7 +199,7 @@ pub(super) async fn authorize(cx: &Client, session: &Credential, query: &str) ->
         let is_asked = page.leads_to("/ui/consent");
         if is_asked {
             let form = cx.browse(session, get(page.header("location"))).await?.form("/ui/consent");
-            let form = form.map_err(|_| Stop::Inconclusive("consent is no longer required".into()))?;
+            let form = form.map_err(|_| OperationError::Inconclusive("consent is no longer required".into()))?;
             page = cx.browse(session, form.submit("/ui/consent", &[("answer", "allow")])).await?;
             page = cx.browse(session, get(&page.next().unwrap_or_default())).await?;
         }
@@ -206,7 +208,7 @@ pub(super) async fn authorize(cx: &Client, session: &Credential, query: &str) ->
     let cookie = || session.secret.clone().into();
     match cx.ask(Authorize::new(query, Some(cookie()))).await? {
         Authorization::Consent(asking) => {
-            let query = cx.ask(Allow { request: asking.request, cookie: cookie() }).await?.unwrap_or_default();
+            let query = cx.ask(GrantConsent { request: asking.request, cookie: cookie() }).await?.unwrap_or_default();
             Ok((redirect(cx.ask(Authorize::new(&query, Some(cookie()))).await?)?, true))
         }
         answer => Ok((redirect(answer)?, false)),
@@ -241,7 +243,7 @@ fn redemption(code: &Credential) -> String {
     format!("grant_type=authorization_code&code={code}&redirect_uri={back}&code_verifier={VERIFIER}")
 }
 
-fn refreshing(token: &Credential) -> String {
+fn refresh_form(token: &Credential) -> String {
     format!("grant_type=refresh_token&refresh_token={}", token.secret)
 }
 
@@ -261,7 +263,7 @@ async fn refresh(cx: &Client) -> Outcome {
         cx.spend(&token);
         request = request.may_revoke([token.scope()]);
     }
-    let mut reply = request.send(tokens(cx, token.app, &refreshing(&token))).await?;
+    let mut reply = request.send(tokens(cx, token.app, &refresh_form(&token))).await?;
     if reply["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
         cx.implies(!is_read_only(token.app), "a refreshed token has the scope write");
     }

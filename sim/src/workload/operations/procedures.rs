@@ -28,14 +28,14 @@ use symbolon_core::login::totp;
 use symbolon_core::testkit::ISSUER;
 
 use super::*;
+use crate::modes::client::browser::between;
+use crate::modes::turmoil_mode::LdapConnection;
 use crate::scripts::http::responses;
 use crate::scripts::http::saml::deflate;
 use crate::scripts::http::sign_in::credential_json;
 use crate::scripts::keys::{Jwt, Key, base64url, claims_of};
 use crate::scripts::passkeys::Ceremony;
 use crate::workload::client::TIMEOUT;
-use crate::worlds::client::browser::between;
-use crate::worlds::turmoil_mode::LdapConnection;
 
 macro_rules! procedures {
     ($($name:literal $title:literal,)*) => {
@@ -135,11 +135,11 @@ async fn run(cx: &Client, text: &'static str) -> Outcome {
             let line =
                 run.variables.iter().rfold(line, |line, (name, value)| line.replace(&format!("${name}"), value));
             Box::pin(run.line(&line)).await.map_err(|stop| match stop {
-                Stop::Malformed(why) => Stop::Malformed(format!("line {number}: {why}")),
-                Stop::Refused(why) if cx.workload.model().is_undisturbed() => {
-                    Stop::Malformed(format!("line {number}: {why}"))
+                OperationError::Malformed(why) => OperationError::Malformed(format!("line {number}: {why}")),
+                OperationError::Refused(why) if cx.workload.model().is_undisturbed() => {
+                    OperationError::Malformed(format!("line {number}: {why}"))
                 }
-                Stop::Refused(why) => Stop::Refused(format!("line {number}: {why}")),
+                OperationError::Refused(why) => OperationError::Refused(format!("line {number}: {why}")),
                 other => other,
             })?;
         }
@@ -147,19 +147,19 @@ async fn run(cx: &Client, text: &'static str) -> Outcome {
     Ok(())
 }
 
-fn word(text: &str) -> (&str, &str) {
+fn split_word(text: &str) -> (&str, &str) {
     text.split_once(' ').unwrap_or((text, ""))
 }
 
 fn required<T>(value: Option<T>, what: &str) -> Outcome<T> {
-    value.ok_or_else(|| Stop::Refused(format!("{what} is missing")))
+    value.ok_or_else(|| OperationError::Refused(format!("{what} is missing")))
 }
 
 impl Run<'_> {
     async fn line(&mut self, line: &str) -> Outcome {
-        let mut parts = line.split(" ; ").map(word).peekable();
+        let mut parts = line.split(" ; ").map(split_word).peekable();
         let (command, rest) = parts.next().unwrap_or_default();
-        let (name, value) = word(rest);
+        let (name, value) = split_word(rest);
         match command {
             "as" if name == ROOT => self.session = Some(self.cx.session_of(ROOT).await?),
             "as" => (self.session, self.browser) = (None, name.into()),
@@ -191,7 +191,7 @@ impl Run<'_> {
     }
 
     fn evaluate(&self, expression: &str) -> Outcome<String> {
-        let (cx, (function, argument)) = (self.cx, word(expression));
+        let (cx, (function, argument)) = (self.cx, split_word(expression));
         Ok(match function {
             "any" => cx.one_of(&Vec::from_iter(argument.split('|'))).to_owned(),
             "base64" => BASE64.encode(argument.as_bytes()),
@@ -199,7 +199,7 @@ impl Run<'_> {
             "claims" => claims_of(argument).to_string(),
             "saml" => serde_urlencoded::to_string([("SAMLRequest", BASE64.encode(&deflate(argument)))])?,
             "time" => cx.now().wall.seconds().saturating_add_signed(argument.parse()?).to_string(),
-            "minus" => (word(argument).0.parse::<i64>()? - word(argument).1.parse::<i64>()?).to_string(),
+            "minus" => (split_word(argument).0.parse::<i64>()? - split_word(argument).1.parse::<i64>()?).to_string(),
             "totp" => {
                 totp::code(&BASE32_NOPAD.decode(argument.replace(' ', "").as_bytes())?, cx.now().wall).to_string()
             }
@@ -215,13 +215,13 @@ impl Run<'_> {
                 let answer = if function == "assertion" { ceremony } else { ceremony.registration() }.answer();
                 credential_json(&answer).to_string()
             }
-            _ => return Err(Stop::Malformed(format!("unknown function {function}"))),
+            _ => return Err(OperationError::Malformed(format!("unknown function {function}"))),
         })
     }
 
     /// Returns the status if it is an error, and the text of the response, which begins with its redirect.
     async fn exchange(&mut self, command: &str, rest: &str) -> Outcome<(Option<String>, String)> {
-        let (cx, (path, body), page) = (self.cx, word(rest), required(self.page.as_ref(), "a page"));
+        let (cx, (path, body), page) = (self.cx, split_word(rest), required(self.page.as_ref(), "a page"));
         let fields = Vec::from_iter(body.split('&').filter_map(|field| field.split_once('=')));
         let request = match command {
             "TEXT" => return Ok((None, rest.to_owned())),
@@ -233,7 +233,10 @@ impl Run<'_> {
             }
             "LDAP" => {
                 let connection = self.ldap.get_or_insert_with(|| cx.gateway().connect_ldap(cx.node));
-                let text = format!("{:?}", connection.send(ldap_request(rest)?).await.map_err(|_| Stop::Unanswered)?);
+                let text = format!(
+                    "{:?}",
+                    connection.send(ldap_request(rest)?).await.map_err(|_| OperationError::Unanswered)?
+                );
                 let code = required(between(&text, "code: ", ","), "a result")?.to_owned();
                 return Ok(((code != "Success").then_some(code), text));
             }
@@ -244,7 +247,7 @@ impl Run<'_> {
                 get(required(links.get(cx.below(links.len().max(1))), "the link")?)
             }
             "UPLOAD" => {
-                let (name, text) = word(body);
+                let (name, text) = split_word(body);
                 let head = format!("Content-Disposition: form-data; name=\"{name}\"; filename=\"upload\"");
                 let body = format!("--part\r\n{head}\r\n\r\n{text}\r\n--part--\r\n").into_bytes();
                 HttpRequest { body: Some(("multipart/form-data; boundary=part", body)), ..post_form(path, &[]) }
@@ -298,28 +301,31 @@ impl Run<'_> {
         }
         self.page = None;
         let exchange = async {
-            let reply =
-                cx.gateway().send_within(cx.node, request.clone(), TIMEOUT).await.map_err(|_| Stop::Unanswered)?;
+            let reply = cx
+                .gateway()
+                .send_within(cx.node, request.clone(), TIMEOUT)
+                .await
+                .map_err(|_| OperationError::Unanswered)?;
             let page = &*self.page.insert(Page::new(&request, reply));
             if !is_for_site && page.status != 502 {
                 responses::check(&request, page, None).map_err(|error| error.context(page.summary()))?;
             }
             let is_sent_away = ["/ui/sign-in", "/ui/account", "/ui/my-apps"].iter().any(|path| page.leads_to(path));
             match page.status {
-                503 => Err(Stop::Unavailable(page.outline())),
-                400.. => Err(Stop::Inconclusive(page.outline())),
+                503 => Err(OperationError::Unavailable(page.outline())),
+                400.. => Err(OperationError::Inconclusive(page.outline())),
                 // A corrected clock can end the browser's session.
                 _ if request.path.starts_with("/ui/account")
                     && page.leads_to("/ui/sign-in")
                     && cx.workload.model().conditions.has_clock_fault_since(0) =>
                 {
-                    Err(Stop::Refused("the browser is sent to the sign-in page".into()))
+                    Err(OperationError::Refused("the browser is sent to the sign-in page".into()))
                 }
                 _ => refuse_unless(self.session.is_none() || !is_sent_away, "the console refuses the session"),
             }
         };
         match terms.send(exchange).await {
-            Ok(()) | Err(Stop::Inconclusive(_)) => {}
+            Ok(()) | Err(OperationError::Inconclusive(_)) => {}
             Err(stop) => return Err(stop),
         }
         let page = required(self.page.as_ref(), "a page")?;
@@ -337,8 +343,8 @@ fn post(path: &str, body: &str) -> HttpRequest {
 
 /// Parses `bind DN PASSWORD`, `compare DN ATTRIBUTE VALUE`, `delete DN`, `extended OID`, or `base|one|sub DN FILTER`.
 fn ldap_request(text: &str) -> Outcome<LdapMsg> {
-    let (verb, (dn, rest)) = (word(text).0, word(word(text).1));
-    let (dn, (attribute, value)) = (dn.to_owned(), word(rest));
+    let (verb, (dn, rest)) = (split_word(text).0, split_word(split_word(text).1));
+    let (dn, (attribute, value)) = (dn.to_owned(), split_word(rest));
     let op = match verb {
         "bind" => return Ok(crate::scripts::http::ldap::bind(dn, rest)),
         "compare" => LdapOp::CompareRequest(LdapCompareRequest { dn, atype: attribute.into(), val: value.into() }),

@@ -1,14 +1,14 @@
 //! Users sign in through an upstream provider and a directory, which this module simulates. Both sometimes fail.
 
-use symbolon_core::ask::{Call, Inquiry};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckUser};
-use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
+use symbolon_core::request::{DirectoryQuery, UpstreamRequest};
 
 use super::sessions::{Browser, Progress, enter_password, progress};
 use super::*;
 use crate::scripts::DirectoryState;
-use crate::scripts::keys::{Jwt, OWN};
+use crate::scripts::keys::{HONEST_KEY, Jwt};
 use crate::scripts::providers::{DIRECTORY_PASSWORD, settings};
 
 const PROVIDER: &str = "sso";
@@ -28,7 +28,7 @@ pub(in crate::workload) fn provider_settings() -> Upstream {
 }
 
 /// The provider's response to a node, or `None` if it fails. It needs no state, because each code is its ID token.
-pub(crate) fn provider_response(call: &Call) -> Option<Arc<str>> {
+pub(crate) fn provider_response(call: &UpstreamRequest) -> Option<Arc<str>> {
     if let Some(response) = procedures::github_response(&call.address) {
         return Some(response.to_string().into());
     }
@@ -36,7 +36,7 @@ pub(crate) fn provider_response(call: &Call) -> Option<Arc<str>> {
         "/token" => {
             json!({ "id_token": parameter(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })
         }
-        "/jwks" => OWN.jwks(),
+        "/jwks" => HONEST_KEY.jwks(),
         _ => json!({
             "issuer": URL,
             "authorization_endpoint": format!("{URL}/authorize"),
@@ -76,9 +76,11 @@ pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser, is_a
             let path = format!("/ui/upstream/{PROVIDER}/back?{}", callback(&page.next().unwrap_or_default()));
             return progress(&cx.send(HttpRequest { cookie, ..get(&path) }).await?);
         }
-        let left = cx.decide(LeaveFor { upstream: PROVIDER.into(), request: String::new(), ties: None }).await?;
+        let left =
+            cx.decide(StartUpstreamSignIn { upstream: PROVIDER.into(), request: String::new(), ties: None }).await?;
         let answer = Form::parse(callback(&left.address).as_bytes())?;
-        let returned = cx.ask(ComeBack { upstream: PROVIDER.into(), answer, cookie: Some(left.cookie) }).await?;
+        let returned =
+            cx.ask(UpstreamCallback { upstream: PROVIDER.into(), answer, cookie: Some(left.cookie) }).await?;
         browser.after(cx, cx.decide(LogInFromUpstream(returned.who.map_err(|fault| fault.stop())?)).await?).await
     };
     let mut request = cx.request().needs(!is_disabled(GUEST) & Condition::from(!fails));
@@ -109,7 +111,7 @@ async fn recheck(cx: &Client) -> Outcome {
                 .gateway()
                 .outside(cx.node)
                 .fail_rechecks(state)
-                .ok_or(Stop::Refused("a recheck is running".into()))?;
+                .ok_or(OperationError::Refused("a recheck is running".into()))?;
             let report = admin.http(api("POST directory/recheck", json!({}))).await?;
             return Ok(report["revoked"] == 1);
         }
@@ -118,8 +120,10 @@ async fn recheck(cx: &Client) -> Outcome {
             recheck.receive(&view, cx.now().wall, state.answer_survey(&subjects));
         }
         let Some(user) = recheck.finish(0).users.pop() else { return Ok(false) };
-        Ok(cx.ask(RecheckUser { user, answer: state.attest(&Inquiry::Person { subject: EMPLOYEE.into() }) }).await?
-            == symbolon_core::login::Rechecked::Revoked)
+        Ok(cx
+            .ask(RecheckUser { user, answer: state.attest(&DirectoryQuery::Person { subject: EMPLOYEE.into() }) })
+            .await?
+            == symbolon_core::login::RecheckOutcome::Revoked)
     };
     if state != EmployeeLocked {
         // An account that is already known to be locked may be revoked again.
@@ -127,5 +131,7 @@ async fn recheck(cx: &Client) -> Outcome {
         return cx.request().may_revoke(ended).send(send).await.map(drop);
     }
     let request = cx.request().changes(is_locked(EMPLOYEE), true).revokes(signed_out(EMPLOYEE));
-    request.send(async { send.await?.then_some(()).ok_or(Stop::Inconclusive("no user is signed out".into())) }).await
+    request
+        .send(async { send.await?.then_some(()).ok_or(OperationError::Inconclusive("no user is signed out".into())) })
+        .await
 }

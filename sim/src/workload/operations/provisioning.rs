@@ -2,7 +2,7 @@
 
 use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
 use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
-use symbolon_core::ask::Actor;
+use symbolon_core::request::Actor;
 use symbolon_core::state::ObjectKind;
 
 use super::admin::{Admin, Response};
@@ -48,7 +48,7 @@ async fn import(cx: &Client) -> Outcome {
 /// overwriting enables the user.
 async fn apply(cx: &Client) -> Outcome {
     let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.once_in(3));
-    let planned = Planned::new(&admin, ObjectKind::User, user, json!({ "groups": [STAFF] }), overwrite).await?;
+    let planned = PlannedApply::new(&admin, ObjectKind::User, user, json!({ "groups": [STAFF] }), overwrite).await?;
     let Some(planned) = planned else { return Ok(()) };
     // The pipeline's files have the same configuration name. They grant a role, and set the profile.
     let replaces_files = cx.expects(is_applied(user)) != Some(false);
@@ -66,7 +66,7 @@ async fn apply(cx: &Client) -> Outcome {
 }
 
 /// The plan of a configuration with one object, whose name it has.
-pub(super) struct Planned {
+pub(super) struct PlannedApply {
     kind: ObjectKind,
     name: &'static str,
     fields: Value,
@@ -74,7 +74,7 @@ pub(super) struct Planned {
     step: Value,
 }
 
-impl Planned {
+impl PlannedApply {
     /// `None` if the plan is refused, writes nothing, or would create a user or an app.
     pub async fn new(
         admin: &Admin<'_>,
@@ -82,8 +82,8 @@ impl Planned {
         name: &'static str,
         fields: Value,
         overwrite: bool,
-    ) -> Outcome<Option<Planned>> {
-        let mut planned = Planned { kind, name, fields, overwrite, step: Value::Null };
+    ) -> Outcome<Option<PlannedApply>> {
+        let mut planned = PlannedApply { kind, name, fields, overwrite, step: Value::Null };
         planned.step = if admin.cx.is_http() {
             admin.http(api("POST configuration/plan", planned.body("objects", &planned.listed()))).await?["steps"][0]
                 .clone()

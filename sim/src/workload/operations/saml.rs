@@ -42,7 +42,7 @@ async fn request(cx: &Client, session: &Credential, class: &str) -> Outcome<Stri
             other => oauth::redirect(other),
         },
         SignOnStep::Page(page) => oauth::redirect(*page),
-        SignOnStep::NoNameId { .. } => Err(Stop::Refused("the user has no NameID".into())),
+        SignOnStep::NoNameId { .. } => Err(OperationError::Refused("the user has no NameID".into())),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Administrators add and delete services, which authenticate with a client secret.
 
-use symbolon_core::admin::{CreateGiven, DeleteClient, Given, new_client};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient, new_client};
 
 use super::admin::api;
 use super::*;
@@ -21,8 +21,8 @@ async fn add(cx: &Client) -> Outcome {
     let (admin, id) = (cx.admin().await?, format!("service{}", cx.serial()));
     let mut body = json!({ "client_id": id, "client_name": id, "client_secret": apps::SECRET });
     let route = api("POST clients", body.clone());
-    let given = Given::take(&mut body)?;
-    admin.request().send(admin.change(CreateGiven(new_client(&body)?, given), route)).await?;
+    let given = ClientOptions::take(&mut body)?;
+    admin.request().send(admin.change(CreateClientWithOptions(new_client(&body)?, given), route)).await?;
     cx.issue(CLIENT_SECRET.of("", apps::SECRET).with(id));
     Ok(())
 }

@@ -5,7 +5,7 @@ use symbolon_core::admin::EndSession;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 
-use super::factors::{TRUSTED_BROWSER, second_step};
+use super::factors::{TRUSTED_BROWSER, second_factor};
 use super::*;
 use crate::scripts::http::with_json;
 
@@ -47,7 +47,9 @@ static KNOWN_BROWSER: CredentialType =
     CredentialType::new("known browser", CredentialKind::KnownBrowser, |cx, it| {
         Box::pin(async {
             let is_known = cx.ask(IsKnownBrowser { cookie: it.secret.clone().into(), user: it.user.into() }).await?;
-            is_known.then_some(()).ok_or_else(|| Stop::Inconclusive("the browser has no allowance of its own".into()))
+            is_known
+                .then_some(())
+                .ok_or_else(|| OperationError::Inconclusive("the browser has no allowance of its own".into()))
         })
     })
     .probe_only();
@@ -85,19 +87,19 @@ impl Browser {
     }
 
     /// Continues after the core has accepted a first factor, as the sign-in page does.
-    pub async fn after(&self, cx: &Client, passed: Passed) -> Outcome<Progress> {
+    pub async fn after(&self, cx: &Client, passed: FirstFactorResult) -> Outcome<Progress> {
         let mut logged_in = match (passed, &self.trusted) {
-            (Passed::In(logged_in), _) => logged_in,
-            (Passed::Half(Ticket(ticket)), None) => return Ok(Progress::Ticket(ticket.to_string())),
-            (Passed::Half(Ticket(ticket)), Some(trusted)) => {
+            (FirstFactorResult::In(logged_in), _) => logged_in,
+            (FirstFactorResult::Half(Ticket(ticket)), None) => return Ok(Progress::Ticket(ticket.to_string())),
+            (FirstFactorResult::Half(Ticket(ticket)), Some(trusted)) => {
                 let proof = FactorProof::TrustedBrowser(trusted.secret.clone().into());
-                let answer = cx.ask(ShowSecondFactor { ticket: ticket.clone(), proof }).await;
+                let answer = cx.ask(VerifySecondFactor { ticket: ticket.clone(), proof }).await;
                 let Ok(Ok(logged_in)) = answer else { return Ok(Progress::Ticket(ticket.to_string())) };
                 logged_in
             }
         };
         if self.stays {
-            logged_in = cx.decide(KeepInBrowser { session: logged_in.session, stays: true }).await?;
+            logged_in = cx.decide(IssueBrowserSession { session: logged_in.session, stays: true }).await?;
         }
         Ok(Progress::Session(logged_in.cookie.to_string()))
     }
@@ -106,7 +108,7 @@ impl Browser {
 pub(super) fn progress(page: &Page) -> Outcome<Progress> {
     let ticket = page.cookie("symbolon_ticket").or(page.leads_to("/ui/sign-in/enroll").then(String::new));
     let progress = page.cookie("symbolon_session").map(Progress::Session).or(ticket.map(Progress::Ticket));
-    progress.ok_or_else(|| Stop::Refused(page.outline()))
+    progress.ok_or_else(|| OperationError::Refused(page.outline()))
 }
 
 impl Client {
@@ -131,10 +133,11 @@ impl Client {
     }
 
     /// A new session without a sign-in, for a probe of a credential that is used only together with one.
-    pub(super) fn assume_session(&self, user: &str) -> Outcome<LoggedIn> {
-        let sealed = self.snapshot().read(|on| session::seal(on, user, on.state.user(user)?.sub, &["pwd"]));
-        let (cookie, session) = sealed.ok_or_else(|| Stop::Inconclusive("the user cannot sign in".into()))?;
-        Ok(LoggedIn { cookie, session })
+    pub(super) fn assume_session(&self, user: &str) -> Outcome<IssuedSession> {
+        let sealed = self.snapshot().read(|on| session::issue(on, user, on.state.user(user)?.sub, &["pwd"]));
+        let (cookie, session) =
+            sealed.ok_or_else(|| OperationError::Inconclusive("the user cannot sign in".into()))?;
+        Ok(IssuedSession { cookie, session })
     }
 
     pub(super) fn issue_session(
@@ -199,7 +202,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
         }
         Progress::Ticket(ticket) => {
             cx.implies(has_factor(user) | !meets_policy(user, false), "a second factor is demanded");
-            second_step(cx, user, &ticket).await?
+            second_factor(cx, user, &ticket).await?
         }
     };
     // The cutoff of an older member expires before this cookie.

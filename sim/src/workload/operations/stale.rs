@@ -21,12 +21,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
     slow("rewrite-pages", "root rewrites the site settings with If-Match", |cx| Box::pin(rewrite(cx, PAGES))),
 ];
 
-const fn slow(name: &'static str, title: &'static str, run: fn(&Client) -> Pending<'_>) -> Operation {
+const fn slow(name: &'static str, title: &'static str, run: fn(&Client) -> OperationFuture<'_>) -> Operation {
     Operation { duration_ms: LONGEST_PAUSE_MS, ..operation(name, 1, title, run).over_http() }
 }
 
 /// A response that shows an object.
-struct Reading<'a> {
+struct StaleRead<'a> {
     cx: &'a Client,
     target: Target,
     session: Arc<Credential>,
@@ -34,15 +34,15 @@ struct Reading<'a> {
     page: Page,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> StaleRead<'a> {
     /// Reads the object, and lets time pass.
-    async fn new(cx: &'a Client, target: Target, path: &str) -> Outcome<Reading<'a>> {
+    async fn new(cx: &'a Client, target: Target, path: &str) -> Outcome<StaleRead<'a>> {
         let pause_ms = cx.one_of(&[0, 500, 1_000, LONGEST_PAUSE_MS]);
         let session = cx.session_of(ROOT).await?;
         let page = cx.with(&session).send(cx.browse(&session, get(path))).await?;
         refuse_unless(page.status == 200, page.outline())?;
         cx.gateway().sleep(pause_ms).await;
-        Ok(Reading { cx, target, session, event: cx.event.get(), page })
+        Ok(StaleRead { cx, target, session, event: cx.event.get(), page })
     }
 
     /// Declares a change of only one field, so the edits of all others must survive the request.
@@ -51,7 +51,7 @@ impl<'a> Reading<'a> {
         let send = async {
             let page = cx.browse(&self.session, request).await?;
             let is_saved = page.confirms_change() || page.is_success() && !page.is_html();
-            is_saved.then_some(()).ok_or_else(|| Stop::Inconclusive(page.outline()))
+            is_saved.then_some(()).ok_or_else(|| OperationError::Inconclusive(page.outline()))
         };
         let request = cx.with(&self.session).may_revoke((key == "email").then(|| address(cx.user)));
         request.edits(self.target.field(key, difference), value).send(send).await
@@ -59,7 +59,8 @@ impl<'a> Reading<'a> {
 
     /// Fails the run if the write got this status although none of the facts has changed since the reading.
     fn check_conflict(&self, outcome: Outcome, status: u16, facts: &[Condition]) -> Outcome {
-        let is_conflict = matches!(&outcome, Err(Stop::Refused(why)) if why.starts_with(&format!("HTTP {status}")));
+        let is_conflict =
+            matches!(&outcome, Err(OperationError::Refused(why)) if why.starts_with(&format!("HTTP {status}")));
         let (model, requests) = (self.cx.workload.model(), [self.event, self.cx.event.get()]);
         let is_changed = facts.iter().chain([&exists(self.target.name())]).any(|it| model.may_differ(it, requests));
         verify(!is_conflict || is_changed, &format!("the node returns {status} without a conflicting change"))?;
@@ -76,7 +77,7 @@ async fn submit(cx: &Client, target: Target) -> Outcome {
     let mut differences = target.differences();
     differences.retain(|(key, _)| *key != "nickname");
     let (key, difference) = cx.one_of(&differences);
-    let (reading, original) = (Reading::new(cx, target, &path).await?, &target.original()[key]);
+    let (reading, original) = (StaleRead::new(cx, target, &path).await?, &target.original()[key]);
     let (form, input) = (reading.page.form(&path)?, key.trim_start_matches("client_"));
     let shown = match original {
         Value::Array(_) => form.get(input).split_whitespace().collect(),
@@ -108,7 +109,7 @@ async fn rewrite(cx: &Client, target: Target) -> Outcome {
         _ => (format!("/api/admin/settings/{}", target.name()), true),
     };
     let (key, difference) = cx.one_of(&target.differences());
-    let reading = Reading::new(cx, target, &path).await?;
+    let reading = StaleRead::new(cx, target, &path).await?;
     let (body, tag) = (reading.page.json()?, reading.page.header("etag"));
     verify(!tag.is_empty(), "the response has no ETag")?;
     let shown = if is_section { &body["values"] } else { &body };

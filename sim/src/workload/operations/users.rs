@@ -1,7 +1,7 @@
 //! Administrators manage users and groups.
 
 use symbolon_core::admin::*;
-use symbolon_core::ask::Actor;
+use symbolon_core::request::Actor;
 
 use super::admin::Admin;
 use super::sessions::PASSWORD;

@@ -1,6 +1,6 @@
 //! Compares `symbolon why` with real sign-ins. Both are decided on one snapshot, so no fault excuses a difference.
 
-use symbolon_core::admin::{Obstacle, Why};
+use symbolon_core::admin::{ExplainAccess, SignInObstacle};
 use symbolon_core::apps::ldap::{Bind, BindFault, ConfirmBind, Dn};
 use symbolon_core::apps::saml::{SignOn, SignOnStep};
 use symbolon_core::oauth::{Authorization, Authorize};
@@ -52,13 +52,17 @@ fn compare(probe: &Probe, user: &str, app: &str, is_admitted: bool) -> Outcome {
     if probe.view.user(user).is_none() || probe.view.credential(user).is_some_and(|it| it.is_in_directory()) {
         return Ok(());
     }
-    let Ok(verdict) = probe.ask(Why { user: user.into(), client: app.into() }) else { return Ok(()) };
+    let Ok(verdict) = probe.ask(ExplainAccess { user: user.into(), client: app.into() }) else { return Ok(()) };
     // The manual's exceptions: `why` describes a new sign-in, and does not assume that it uses a passkey.
     let is_exception = match &verdict.barred {
         Some(why) => *why == DenialReason::NoSecondFactor && verdict.has_passkey,
         None => matches!(
             verdict.obstacle,
-            Some(Obstacle::PasswordConflict(_) | Obstacle::NoFactorLeft(_) | Obstacle::UnusablePasskeys(_))
+            Some(
+                SignInObstacle::PasswordConflict(_)
+                    | SignInObstacle::NoFactorLeft(_)
+                    | SignInObstacle::UnusablePasskeys(_)
+            )
         ),
     };
     let (result, answer) = (if is_admitted { "succeeds" } else { "is refused" }, verdict.sentence());

@@ -4,14 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Held, Journal, Rewrite};
+use super::{DeferredEffect, Journal, RecordRewrite};
 use crate::crdt::{Changes, Delta, Hlc, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
 use crate::replica::{Row, Table};
 use crate::state::{
-    Capability, CellId, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, Member, NodeRecord, PinnedPeer, Value,
-    WrappingKeyMeta, status,
+    Capability, CellId, CollectionValue, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, NodeRecord, PinnedPeer,
+    Value, WrappingKeyMeta, status,
 };
 use crate::time::Wall;
 use crate::wire::audit::{self, AuditEntry};
@@ -41,15 +41,15 @@ impl Journal {
     }
 
     fn touch(&mut self, key: CellId, id: ReplicaId) {
-        self.note_kind(&key);
+        self.touch_dependents(&key);
         self.head.note_settings(&key);
         self.pending.cells.insert(key);
         self.pending.vector.insert(id);
-        self.pending.news.local = true;
+        self.pending.triggers.local = true;
     }
 
     /// Records what depends on a cell that changed: token keys, wrapping keys, the index of login names.
-    fn note_kind(&mut self, key: &CellId) {
+    fn touch_dependents(&mut self, key: &CellId) {
         self.pending.keys |= key.collection == status::KEYS || key.collection.requires_capability();
         self.pending.wrapping |= key.collection == WrappingKeyMeta::COLLECTION;
         self.head.note_aliases(key);
@@ -66,7 +66,7 @@ impl Journal {
 
     /// Records the cells and vector entries that a merge changed, so that they are written.
     pub fn touch_merged(&mut self, cells: Vec<CellId>, before: &VersionVector) {
-        cells.iter().for_each(|key| self.note_kind(key));
+        cells.iter().for_each(|key| self.touch_dependents(key));
         if !mutants::on(Mutant::SettingsAppliedOnlyLocally) {
             cells.iter().for_each(|key| self.head.note_settings(key));
         }
@@ -85,8 +85,8 @@ impl Journal {
             }
         }
         self.pending.meta = true;
-        let news = &mut self.pending.news;
-        *(if local { &mut news.local } else { &mut news.merged }) = true;
+        let triggers = &mut self.pending.triggers;
+        *(if local { &mut triggers.local } else { &mut triggers.merged }) = true;
     }
 
     /// Closes this node's incarnation `last`, and all before it.
@@ -96,9 +96,9 @@ impl Journal {
         self.touch_vector(&before, true);
     }
 
-    /// Drops the empty cells that are older than the horizon, and those whose removal every node has seen. `held` is what all
-    /// nodes have. Returns the number of dropped cells.
-    pub fn drop_removed(&mut self, horizon: Hlc, held: Option<&VersionVector>) -> usize {
+    /// Drops the tombstones that are older than `horizon`, and those covered by the given vector, which all nodes
+    /// have reached. Returns their number.
+    pub fn drop_tombstones(&mut self, horizon: Hlc, held: Option<&VersionVector>) -> usize {
         let mut dropped = self.head.cells.drop_before_horizon(horizon);
         dropped.extend(held.into_iter().flat_map(|held| self.head.cells.drop_empty(&[held])));
         let count = dropped.len();
@@ -109,8 +109,9 @@ impl Journal {
         count
     }
 
-    /// Records that something is revoked. Returns false if that is known already, or if it has expired for ever.
-    pub fn void(&mut self, entry: EntryId, expiry: Wall, now: Wall) -> bool {
+    /// Records a revocation. Returns false if it is already recorded, or if its expiry is outside the retained
+    /// period.
+    pub fn revoke(&mut self, entry: EntryId, expiry: Wall, now: Wall) -> bool {
         // Peers refuse entries that end too late, so this node makes none. Everything that can be revoked ends much earlier.
         expiry <= now.after(MAX_ENTRY_AHEAD / 2) && self.add_entry(expiry, entry, EntryValue::default(), true)
     }
@@ -125,21 +126,21 @@ impl Journal {
                 self.put(Table::Expiring, row::entry_key(id), value);
             }
             self.pending.roster |= id.kind == EntryKind::STATEMENT;
-            let news = &mut self.pending.news;
+            let triggers = &mut self.pending.triggers;
             *(match local {
-                true if id.kind.is_unhurried() => &mut news.unhurried,
-                true => &mut news.local,
-                false => &mut news.merged,
+                true if id.kind.is_best_effort() => &mut triggers.lazy,
+                true => &mut triggers.local,
+                false => &mut triggers.merged,
             }) = true;
         }
         added
     }
 
-    /// Takes in an expiring entry from a peer. If this build does not know the kind, it cannot join the values of an entry, and
-    /// keeps those that expire last.
-    pub fn take_entry(&mut self, kind: EntryKind, id: [u8; 16], expiry: Wall, value: EntryValue) -> bool {
+    /// Merges an expiring entry from a peer. This build cannot join values of an unknown kind, so it keeps those that
+    /// expire last.
+    pub fn merge_entry(&mut self, kind: EntryKind, id: [u8; 16], expiry: Wall, value: EntryValue) -> bool {
         let known = self.head.entry_kinds() & kind.bit() != 0;
-        let id = EntryId::arrived(kind, id, &value, known);
+        let id = EntryId::for_received(kind, id, &value, known);
         let added = self.add_entry(expiry, id, value, false);
         if added && !known {
             let mut values: Vec<(Wall, EntryId)> =
@@ -152,7 +153,7 @@ impl Journal {
         added
     }
 
-    /// Takes an entry out, as if it had never been here.
+    /// Removes an entry locally, without a tombstone.
     fn forget_entry(&mut self, id: EntryId) {
         self.head.entries.remove(&id);
         self.put(Table::Expiring, row::entry_key(id), None);
@@ -186,25 +187,25 @@ impl Journal {
         if let Some(before) = before {
             self.keep_former(before, now);
         }
-        self.review_former(Some(node), now);
+        self.prune_former(Some(node), now);
     }
 
     /// Puts this node's own record, as it has just been signed.
-    pub fn put_own_record(&mut self, record: NodeRecord, hurried: bool, now: Wall) {
+    pub fn put_own_record(&mut self, record: NodeRecord, is_urgent: bool, now: Wall) {
         self.put_record(Arc::new(record), now);
-        let news = &mut self.pending.news;
-        *(if hurried { &mut news.local } else { &mut news.unhurried }) = true;
+        let triggers = &mut self.pending.triggers;
+        *(if is_urgent { &mut triggers.local } else { &mut triggers.lazy }) = true;
     }
 
-    /// Has this node's record signed again at the end of this event, with a version above `beyond` and above its own.
-    /// The new record is pushed to peers soon.
+    /// Schedules this node's record to be signed again at the end of this event, with a version above both `beyond`
+    /// and its current one. The new record is pushed to peers soon.
     pub fn rewrite_record(&mut self, beyond: u64) {
         let known = self.pending.rewrite.unwrap_or_default();
-        self.pending.rewrite = Some(Rewrite { beyond: known.beyond.max(beyond), hurried: true });
+        self.pending.rewrite = Some(RecordRewrite { beyond: known.beyond.max(beyond), is_urgent: true });
     }
 
-    /// Has this node's record signed again, for a change that no peer needs soon.
-    pub fn restate_record(&mut self) {
+    /// Schedules this node's record to be signed again, for a change that is not urgent.
+    pub fn rewrite_record_lazily(&mut self) {
         self.pending.rewrite.get_or_insert_default();
     }
 
@@ -232,7 +233,7 @@ impl Journal {
         self.marks.insert(mark.replica, mark);
     }
 
-    /// Stores a private key, sealed; `None` deletes it.
+    /// Stores a private key in encrypted form. `None` deletes it.
     pub fn put_secret(&mut self, key: Vec<u8>, secret: Option<&[u8]>) {
         let mut sealed = secret.map(|secret| self.keys.seal_row(&self.crypto, &key, secret));
         if mutants::on(Mutant::SecretInRow) {
@@ -241,8 +242,8 @@ impl Journal {
         self.put(Table::Secrets, key, sealed);
     }
 
-    /// Adds a line to the audit trail, in the same write as the change. The replica never reads it.
-    pub fn trail(&mut self, line: &AuditEntry, now: Wall) {
+    /// Adds an audit entry in the same write as the change. The replica never reads it back.
+    pub fn append_audit(&mut self, line: &AuditEntry, now: Wall) {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::of(now.0 as i64, &bytes));
         if replicated.is_some()
@@ -250,7 +251,7 @@ impl Journal {
             && !mutants::on(Mutant::AuditEntryNotSent)
         {
             self.head.recent_audit.push(now, &bytes);
-            self.pending.news.local = true;
+            self.pending.triggers.local = true;
         }
         let key = replicated.map_or_else(|| audit::key(now, self.pending.rows.len()), AuditKey::to_bytes);
         self.put(Table::Audit, key, Some(bytes));
@@ -263,7 +264,7 @@ impl Journal {
         }
     }
 
-    /// The meta row has to be written though no cell changed.
+    /// Forces a write of the meta row, even if no cell changed.
     pub fn touch_meta(&mut self) {
         self.pending.meta = true;
     }
@@ -274,10 +275,10 @@ impl Journal {
         self.pending.meta = true;
     }
 
-    /// Holds something back until the write of this event is durable. If this event changes nothing, it waits for the last open
-    /// write, if any.
-    pub fn hold(&mut self, held: Held) {
-        self.pending.held.push(held);
+    /// Defers an effect until this event's write is durable. If the event changes nothing, the effect waits for the
+    /// last pending write, if any.
+    pub fn defer(&mut self, held: DeferredEffect) {
+        self.pending.deferred.push(held);
     }
 
     /// Puts a row; without a value it is deleted.

@@ -18,19 +18,19 @@ pub(super) struct Digests {
 
 impl Digests {
     /// The digests of a view. `known` are those of the `earlier` view, and stay where nothing has changed.
-    pub fn of(view: &View, earlier: &View, known: Digests) -> Digests {
+    pub fn update(view: &View, earlier: &View, known: Digests) -> Digests {
         let same_set = view.entries.arrivals_end() == earlier.entries.arrivals_end()
             && view.entries.mark() == earlier.entries.mark();
         let same_records = view.nodes.ptr_eq(&earlier.nodes) && view.former.ptr_eq(&earlier.former);
         Digests {
-            records: if same_records { known.records } else { of_records(view) },
+            records: if same_records { known.records } else { records_digest(view) },
             expiring: if same_set { known.expiring } else { OnceLock::new() },
         }
     }
 
-    /// Those of the first view.
-    pub fn first(view: &View) -> Digests {
-        Digests { records: of_records(view), expiring: OnceLock::new() }
+    /// Computes the digests of the first view.
+    pub fn new(view: &View) -> Digests {
+        Digests { records: records_digest(view), expiring: OnceLock::new() }
     }
 
     /// The digest of the expiring entries whose kinds this build knows, made from the digests of their epochs. `view` is the one that these
@@ -40,7 +40,7 @@ impl Digests {
     }
 }
 
-fn of_records(view: &View) -> Digest {
+fn records_digest(view: &View) -> Digest {
     let mut text = Vec::with_capacity(24 * (view.nodes.len() + view.former.len()));
     for record in view.nodes.values().chain(view.former.values()) {
         text.extend_from_slice(&record.node.0);

@@ -2,16 +2,16 @@
 //! combines all changes of one event into one write, and holds back everything that depends on it.
 
 mod changes;
+mod derived;
 mod digests;
-mod former;
-mod ledger;
+mod former_records;
 mod purged;
-mod shown;
+mod write_queue;
 
 pub use changes::MAX_ENTRY_AHEAD;
-pub use former::{former_of, is_over_in, is_standing, last_use};
-pub use ledger::{Basis, Held, Needed, Next, PendingWrite, WaitingCaller};
+pub use former_records::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 pub use purged::PurgedEntries;
+pub use write_queue::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::time::Wall;
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, Meta};
 use digests::Digests;
-use ledger::{Ledger, News};
+use write_queue::{WriteQueue, WriteTriggers};
 
 /// The state of a replica, and the writes that make it durable.
 pub struct Journal {
@@ -37,9 +37,9 @@ pub struct Journal {
     cluster: [u8; 16],
     /// The number of audit entry IDs that this incarnation has issued.
     audit_ids: u64,
-    /// Everything, with what is pending.
+    /// The newest state, including pending changes.
     head: View,
-    /// What the disk holds.
+    /// The state that is on disk.
     durable: Arc<View>,
     /// The number of the durable view.
     number: u64,
@@ -49,7 +49,7 @@ pub struct Journal {
     digests: Digests,
     /// The signed mark of each entry of the version vector. Those of this node are signed when they are first needed.
     marks: OrdMap<ReplicaId, Mark>,
-    ledger: Ledger,
+    writes: WriteQueue,
     /// The reason for the disk failure, after which nothing is written any more.
     failed: Option<Arc<str>>,
     pending: PendingChanges,
@@ -73,36 +73,36 @@ struct PendingChanges {
     records: bool,
     /// Statements about members changed, or a member has a record now.
     roster: bool,
-    /// This node's record is to be signed anew.
-    rewrite: Option<Rewrite>,
-    news: News,
-    held: Vec<Held>,
+    /// Set if this node's record must be signed again.
+    rewrite: Option<RecordRewrite>,
+    triggers: WriteTriggers,
+    deferred: Vec<DeferredEffect>,
 }
 
 /// How to sign this node's record again.
 #[derive(Clone, Copy, Default)]
-pub struct Rewrite {
+pub struct RecordRewrite {
     /// The new version must be greater than this one.
     pub beyond: u64,
     /// True if the new record must be pushed to peers soon.
-    pub hurried: bool,
+    pub is_urgent: bool,
 }
 
-/// What became of the changes of an event.
-pub enum Closed {
-    /// Nothing changed, and no write is open: the held actions may happen now.
-    Free(Vec<Held>),
-    /// The disk has failed: the held actions will never happen.
-    Refused(Vec<Held>),
+/// The result of [`Journal::close`].
+pub enum CloseOutcome {
+    /// Nothing changed. Contains the deferred effects, unless they must wait for an earlier write.
+    Unchanged(Vec<DeferredEffect>),
+    /// The disk has failed, so the deferred effects will never happen.
+    Refused(Vec<DeferredEffect>),
     /// The changes become a write, once the state that is derived from them is up to date.
-    Draft(Draft),
+    Draft(DraftWrite),
 }
 
 /// A write whose view is not complete yet.
-pub struct Draft {
+pub struct DraftWrite {
     batch: Vec<Row>,
-    news: News,
-    held: Vec<Held>,
+    triggers: WriteTriggers,
+    deferred: Vec<DeferredEffect>,
     /// The keys that verify tokens, and those that sign, must be determined again.
     pub keys: bool,
     /// The usable wrapping keys must be determined again.
@@ -132,7 +132,7 @@ impl Journal {
             republish: false,
             digests: Digests::default(),
             marks,
-            ledger: Ledger::default(),
+            writes: WriteQueue::default(),
             failed: None,
             pending: PendingChanges::default(),
             purged,
@@ -140,18 +140,18 @@ impl Journal {
         }
     }
 
-    /// Everything, with what is pending.
+    /// The newest state, including pending changes.
     pub fn head(&self) -> &View {
         &self.head
     }
 
-    /// What the disk holds.
+    /// The state that is on disk.
     pub fn durable(&self) -> &Arc<View> {
         &self.durable
     }
 
     /// The number of the durable view: 0 before the first write.
-    pub fn number(&self) -> u64 {
+    pub fn view_number(&self) -> u64 {
         self.number
     }
 
@@ -165,7 +165,7 @@ impl Journal {
         self.digests.expiring(&self.durable)
     }
 
-    /// Who writes here.
+    /// The replica ID under which this node writes.
     pub fn replica_id(&self) -> ReplicaId {
         ReplicaId { node: self.head.identity.node, incarnation: self.head.identity.incarnation }
     }
@@ -200,68 +200,79 @@ impl Journal {
 
     /// Returns true if no more callers can wait for writes.
     pub fn is_full(&self) -> bool {
-        self.ledger.is_full()
+        self.writes.is_full()
     }
 
     /// Returns true if something waits for the write of this event.
-    pub fn has_held(&self) -> bool {
-        !self.pending.held.is_empty()
+    pub fn has_deferred(&self) -> bool {
+        !self.pending.deferred.is_empty()
     }
 
     /// Returns true if this event changed which wrapping keys are named.
-    pub fn has_renamed_wrapping(&self) -> bool {
+    pub fn wrapping_keys_changed(&self) -> bool {
         self.pending.wrapping
     }
 
     /// Returns true once if this event changed statements about members, or brought the record of one.
-    pub fn take_roster_news(&mut self) -> bool {
+    pub fn take_roster_changed(&mut self) -> bool {
         std::mem::take(&mut self.pending.roster)
     }
 
     /// Returns how to sign this node's record again, if that is necessary. Clears the request.
-    pub fn take_rewrite(&mut self) -> Option<Rewrite> {
+    pub fn take_rewrite(&mut self) -> Option<RecordRewrite> {
         self.pending.rewrite.take()
     }
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
     /// `local` has the fields of the meta row that the journal does not know.
-    pub fn close(&mut self, local: Meta) -> Closed {
-        let PendingChanges { cells, vector, rows, meta, keys, wrapping, records, roster: _, rewrite: _, news, held } =
-            std::mem::take(&mut self.pending);
+    pub fn close(&mut self, local: Meta) -> CloseOutcome {
+        let PendingChanges {
+            cells,
+            vector,
+            rows,
+            meta,
+            keys,
+            wrapping,
+            records,
+            roster: _,
+            rewrite: _,
+            triggers,
+            deferred,
+        } = std::mem::take(&mut self.pending);
         if cells.is_empty() && vector.is_empty() && rows.is_empty() && !meta {
-            return Closed::Free(self.ledger.follow(held));
+            return CloseOutcome::Unchanged(self.writes.attach_to_last(deferred));
         }
         if self.failed.is_some() {
-            return Closed::Refused(held);
+            return CloseOutcome::Refused(deferred);
         }
         let mut batch = rows;
         batch.extend(cells.iter().map(|key| self.cell_row(key)));
         batch.extend(vector.into_iter().map(|replica| self.mark_row(replica)));
         self.active_at = local.active_at;
         batch.push(self.meta_row(local));
-        let news = News { duties: keys || wrapping || records, ..news };
-        Closed::Draft(Draft { batch, news, held, keys, wrapping, sealing: keys || records })
+        let triggers = WriteTriggers { upkeep: keys || wrapping || records, ..triggers };
+        CloseOutcome::Draft(DraftWrite { batch, triggers, deferred, keys, wrapping, sealing: keys || records })
     }
 
     /// Issues a write, once its view is complete.
-    pub fn enter(&mut self, Draft { batch, news, held, .. }: Draft) -> Effect {
-        let id = self.ledger.enter(Arc::new(self.head.clone()), news, held);
+    pub fn submit(&mut self, DraftWrite { batch, triggers, deferred, .. }: DraftWrite) -> Effect {
+        let id = self.writes.push(Arc::new(self.head.clone()), triggers, deferred);
         Effect::Write { id, batch }
     }
 
     /// Removes and returns the writes up to this one, because they are durable.
-    pub fn written(&mut self, id: WriteId) -> Vec<PendingWrite> {
-        self.ledger.written(id)
+    pub fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
+        self.writes.take_durable(id)
     }
 
     /// Records a disk failure, after which nothing is written any more. Returns everything that waited, or `None` if the failure was
     /// known.
-    pub fn fail(&mut self, reason: &str) -> Option<Vec<Held>> {
+    pub fn fail(&mut self, reason: &str) -> Option<Vec<DeferredEffect>> {
         if self.failed.is_some() {
             return None;
         }
         self.failed = Some(reason.into());
-        Some(self.ledger.fail())
+        Some(self.writes.fail())
     }
 
     /// The signed marks of all entries of the durable version vector.

@@ -1,5 +1,5 @@
-//! The questions of callers that are not answered yet: those whose slow work is under way, those that wait for news from peers, and answers
-//! that wait until peers hold a change. Nothing here decides a question.
+//! Tracks unanswered requests: those that wait for slow work, for data from peers, or for their changes to be
+//! replicated. This module makes no decisions about them.
 
 mod pulls;
 mod quota;
@@ -15,7 +15,7 @@ use super::journal::WaitingCaller;
 use crate::config::MAX_WAITING;
 use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
-use crate::replica::ask::OpenQuestion;
+use crate::replica::requests::OpenQuestion;
 use crate::state::EntryId;
 use crate::time::Tick;
 
@@ -24,7 +24,7 @@ const MAX_WORKING: usize = 1024;
 
 /// All open questions.
 #[derive(Default)]
-pub struct Questions {
+pub struct PendingQuestions {
     /// Questions whose slow work is under way.
     working: BTreeMap<CallId, OpenQuestion>,
     /// Questions that wait for peers.
@@ -34,15 +34,15 @@ pub struct Questions {
     waiting: Vec<WaitingCaller>,
 }
 
-impl Questions {
+impl PendingQuestions {
     /// Returns true if no more callers can wait.
     pub fn is_full(&self) -> bool {
         self.waiting.len() >= MAX_WAITING || self.working.len() >= MAX_WORKING
     }
 
     /// Records that the slow work of a question begins.
-    pub fn begin_work(&mut self, call: CallId, asked: OpenQuestion) {
-        self.working.insert(call, asked);
+    pub fn begin_work(&mut self, call: CallId, pending: OpenQuestion) {
+        self.working.insert(call, pending);
     }
 
     /// The question whose slow work is over.
@@ -51,17 +51,17 @@ impl Questions {
     }
 
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub fn affords(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
-        self.quotas.affords(owner, quota, now)
+    pub fn try_charge(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+        self.quotas.try_charge(owner, quota, now)
     }
 
-    /// Holds an answer back until peers hold its changes.
+    /// Defers a response until its changes are replicated.
     pub fn wait(&mut self, waiting: WaitingCaller) {
         self.waiting.push(waiting);
     }
 
-    /// Returns true if an answer waits until peers hold a change.
-    pub fn awaits_holders(&self) -> bool {
+    /// Returns true if a response is waiting for replication.
+    pub fn awaits_acks(&self) -> bool {
         !self.waiting.is_empty()
     }
 
@@ -72,8 +72,9 @@ impl Questions {
 
     /// Removes and returns the answers that need not wait any longer: enough peers hold their changes, or their time is over.
     pub fn take_satisfied(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
-        let is_done =
-            |waiting: &WaitingCaller| waiting.until <= now || waiting.needed.holders(gossip).len() >= waiting.wanted;
+        let is_done = |waiting: &WaitingCaller| {
+            waiting.until <= now || waiting.needed.acked_peers(gossip).len() >= waiting.wanted
+        };
         let (done, open) = std::mem::take(&mut self.waiting).into_iter().partition(is_done);
         self.waiting = open;
         done

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Questions;
-use crate::ask::Actor;
+use super::PendingQuestions;
 use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
 use crate::mutants::{self, Mutant};
 use crate::replica::CallId;
-use crate::replica::ask::OpenQuestion;
+use crate::replica::requests::OpenQuestion;
+use crate::request::Actor;
 use crate::state::{CellId, DataKey, LookupQuorum, MissingData, View, WrappingKeyId};
 use crate::time::Tick;
 
@@ -18,30 +18,30 @@ pub struct Pull {
     /// Its caller.
     pub call: CallId,
     /// The question.
-    pub asked: OpenQuestion,
-    /// What it misses.
+    pub pending: OpenQuestion,
+    /// The data that it needs.
     pub wanted: MissingData,
     began: Tick,
     until: Tick,
     /// Peers that have not answered yet.
     awaited: BTreeSet<NodeId>,
-    /// Peers that have.
-    heard: usize,
+    /// The number of peers that have answered.
+    answered: usize,
     /// Peers that cannot be reached.
     lost: usize,
     /// True if one of the peers whose rounds failed had data that is still missing here.
-    lost_news: bool,
+    missed_updates: bool,
 }
 
-/// What came of asking peers.
+/// The result of a peer lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PullResult {
     /// Something newer is here now.
     Newer,
     /// No peer knows more.
-    Nowhere,
+    NotFound,
     /// No peer could be asked, or not all whose answer is required.
-    Unheard,
+    Inconclusive,
 }
 
 /// The waiting questions, and the recent lookups without a result.
@@ -53,25 +53,31 @@ pub(super) struct Pulls {
     /// The remaining lookups of each anonymous address, and the time of that count.
     budgets: BTreeMap<String, (u32, Tick)>,
     /// True if a waiting question may be ready to be decided again.
-    has_news: bool,
+    may_progress: bool,
 }
 
 impl Pull {
     /// A question that waits for these peers from now on.
-    pub fn new(call: CallId, asked: OpenQuestion, wanted: MissingData, awaited: BTreeSet<NodeId>, now: Tick) -> Pull {
+    pub fn new(
+        call: CallId,
+        pending: OpenQuestion,
+        wanted: MissingData,
+        awaited: BTreeSet<NodeId>,
+        now: Tick,
+    ) -> Pull {
         let until = now.after(PULL_TIMEOUT);
-        Pull { call, asked, wanted, began: now, until, awaited, heard: 0, lost: 0, lost_news: false }
+        Pull { call, pending, wanted, began: now, until, awaited, answered: 0, lost: 0, missed_updates: false }
     }
 
     fn needs_answer(&self) -> bool {
         self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne || mutants::on(Mutant::DeadPeerAwaited)
     }
 
-    /// Stops waiting for a peer. `had_news` is true if it has data that is still missing here.
-    fn give_up(&mut self, node: NodeId, had_news: bool) {
+    /// Stops waiting for a peer. `was_ahead` is true if it has data that is still missing here.
+    fn give_up(&mut self, node: NodeId, was_ahead: bool) {
         if self.awaited.remove(&node) {
             self.lost += 1;
-            self.lost_news |= had_news;
+            self.missed_updates |= was_ahead;
         }
     }
 
@@ -84,16 +90,16 @@ impl Pull {
     }
 
     /// The result of the lookup on this view, or `None` if peers may still answer.
-    pub fn found(&self, view: &View, now: Tick) -> Option<PullResult> {
+    pub fn result(&self, view: &View, now: Tick) -> Option<PullResult> {
         if view.has(&self.wanted) {
             return Some(PullResult::Newer);
         }
         if !self.awaited.is_empty() && self.until > now {
             return None;
         }
-        let lacks_one = self.lost_news || self.wanted.of_all && self.lost > 0;
-        let is_complete = self.awaited.is_empty() && (self.heard > 0 || !self.needs_answer()) && !lacks_one;
-        Some(if is_complete { PullResult::Nowhere } else { PullResult::Unheard })
+        let lacks_one = self.missed_updates || self.wanted.of_all && self.lost > 0;
+        let is_complete = self.awaited.is_empty() && (self.answered > 0 || !self.needs_answer()) && !lacks_one;
+        Some(if is_complete { PullResult::NotFound } else { PullResult::Inconclusive })
     }
 }
 
@@ -103,7 +109,7 @@ impl Pulls {
     }
 
     /// Returns true if one more lookup is allowed for this caller. Only anonymous callers are limited.
-    fn affords(&mut self, actor: &Actor, now: Tick) -> bool {
+    fn try_charge(&mut self, actor: &Actor, now: Tick) -> bool {
         let Actor::Anonymous(address) = actor else {
             return true;
         };
@@ -119,29 +125,29 @@ impl Pulls {
             *left = left.saturating_add(u32::try_from(earned).unwrap_or(u32::MAX)).min(PULL_BURST);
             *since = now;
         }
-        let affords = *left > 0;
+        let is_allowed = *left > 0;
         *left = left.saturating_sub(1);
-        affords
+        is_allowed
     }
 }
 
-impl Questions {
+impl PendingQuestions {
     /// Returns true if peers may be asked for one more question of this actor.
-    pub fn may_look_up(&mut self, actor: &Actor, is_bare: bool, now: Tick) -> bool {
-        self.pulls.open.len() < MAX_PULLS && (!is_bare || self.pulls.affords(actor, now))
+    pub fn may_look_up(&mut self, actor: &Actor, is_gossiped: bool, now: Tick) -> bool {
+        self.pulls.open.len() < MAX_PULLS && (!is_gossiped || self.pulls.try_charge(actor, now))
     }
 
     /// A question waits for peers.
     pub fn look_up(&mut self, pull: Pull) {
         self.pulls.open.push(pull);
-        self.pulls.has_news = true;
+        self.pulls.may_progress = true;
     }
 
     /// Removes and returns all waiting questions if one of them may be able to go on. The caller gives back those that must wait
-    /// longer, with [`Questions::keep_looking`].
-    pub fn take_looked_up(&mut self, now: Tick) -> Vec<Pull> {
+    /// longer, with [`PendingQuestions::requeue_pull`].
+    pub fn take_due_pulls(&mut self, now: Tick) -> Vec<Pull> {
         let is_due = self.pulls.deadline().is_some_and(|at| at <= now);
-        if std::mem::take(&mut self.pulls.has_news) || is_due {
+        if std::mem::take(&mut self.pulls.may_progress) || is_due {
             std::mem::take(&mut self.pulls.open)
         } else {
             Vec::new()
@@ -149,49 +155,50 @@ impl Questions {
     }
 
     /// Puts back a question that has to keep waiting for peers.
-    pub fn keep_looking(&mut self, pull: Pull) {
+    pub fn requeue_pull(&mut self, pull: Pull) {
         self.pulls.open.push(pull);
     }
 
     /// Records that this peer has sent all of its data, in a round that started at `sent`. This answers the questions that were asked
     /// before.
-    pub fn note_told(&mut self, node: NodeId, sent: Tick) {
+    pub fn note_synced(&mut self, node: NodeId, sent: Tick) {
         for pull in self.pulls.open.iter_mut().filter(|pull| pull.began <= sent) {
-            pull.heard += usize::from(pull.awaited.remove(&node));
+            pull.answered += usize::from(pull.awaited.remove(&node));
         }
-        self.pulls.has_news = true;
+        self.pulls.may_progress = true;
     }
 
-    /// Records that a round with this peer failed. `had_news` is true if the peer had data that is still missing here.
-    pub fn note_lost(&mut self, node: NodeId, had_news: bool) {
-        self.pulls.open.iter_mut().for_each(|pull| pull.give_up(node, had_news));
-        self.pulls.has_news = true;
+    /// Records that a round with this peer failed. `was_ahead` is true if the peer had data that is still missing
+    /// here.
+    pub fn note_round_failed(&mut self, node: NodeId, was_ahead: bool) {
+        self.pulls.open.iter_mut().for_each(|pull| pull.give_up(node, was_ahead));
+        self.pulls.may_progress = true;
     }
 
     /// Records that the search for this wrapping key is over, whether or not the key was found.
     pub fn note_wrapping_key(&mut self, id: WrappingKeyId) {
-        let thing = DataKey::WrappingKey(id);
-        let pulls = self.pulls.open.iter_mut().filter(|pull| pull.wanted.thing == thing);
+        let key = DataKey::WrappingKey(id);
+        let pulls = self.pulls.open.iter_mut().filter(|pull| pull.wanted.thing == key);
         pulls.for_each(|pull| pull.awaited.clear());
-        self.pulls.has_news = true;
+        self.pulls.may_progress = true;
     }
 
     /// Returns true if no peer had the wanted item a moment ago.
-    pub fn is_nowhere(&mut self, wanted: &MissingData, now: Tick) -> bool {
+    pub fn is_cached_miss(&mut self, wanted: &MissingData, now: Tick) -> bool {
         self.pulls.negative.retain(|_, until| *until > now);
         self.pulls.negative.contains_key(wanted)
     }
 
-    /// No peer has this.
-    pub fn note_nowhere(&mut self, wanted: MissingData, now: Tick) {
+    /// Caches the result that no peer has this item.
+    pub fn cache_miss(&mut self, wanted: MissingData, now: Tick) {
         if self.pulls.negative.len() < MAX_PULLS * 16 {
             self.pulls.negative.insert(wanted, now.after(PULL_NEGATIVE_TTL));
         }
     }
 
     /// Forgets the negative results for cells that a merge has just brought.
-    pub fn forget_nowhere(&mut self, born: &[CellId]) {
-        if !born.is_empty() {
+    pub fn invalidate_misses(&mut self, created: &[CellId]) {
+        if !created.is_empty() {
             self.pulls.negative.retain(|wanted, _| match &wanted.thing {
                 DataKey::Client(id)
                 | DataKey::User(id)
@@ -200,9 +207,9 @@ impl Questions {
                 | DataKey::AppPassword(id)
                 | DataKey::Consent(id)
                 | DataKey::Invitation(id)
-                | DataKey::Identity(id) => born.iter().all(|cell| *cell.id != **id),
+                | DataKey::Identity(id) => created.iter().all(|cell| *cell.id != **id),
                 DataKey::Use { user, client } => {
-                    born.iter().all(|cell| !cell.id.starts_with(user.as_str()) && *cell.id != **client)
+                    created.iter().all(|cell| !cell.id.starts_with(user.as_str()) && *cell.id != **client)
                 }
                 DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => true,
             });

@@ -26,13 +26,15 @@ pub struct Quotas {
 
 impl Quotas {
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub fn affords(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+    pub fn try_charge(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
         if self.own.len() >= MAX_OWNERS && self.pruned.is_none_or(|pruned| now.since(pruned) >= PRUNE_INTERVAL) {
             self.own.retain(|_, (_, since)| now.since(*since) < MAX_ACCESS_TTL);
             self.pruned = Some(now);
         }
         let prefix = [owner.id[0], owner.id[1]];
         let (count, since) = if self.own.len() < MAX_OWNERS || self.own.contains_key(&owner) {
+            // A new entry starts from the shared count, so that an owner's quota is not reset when the table has
+            // space again.
             self.own.entry(owner).or_insert_with(|| self.shared.get(&prefix).copied().unwrap_or((0, now)))
         } else {
             self.shared.entry(prefix).or_insert((0, now))
@@ -57,14 +59,14 @@ mod tests {
     fn full_table_keeps_existing_counts_and_still_limits_new_owners() {
         let (mut quotas, now) = (Quotas::default(), Tick(0));
         for number in 0..MAX_OWNERS {
-            assert!(quotas.affords(owner(number), 1, now));
+            assert!(quotas.try_charge(owner(number), 1, now));
         }
         let late = owner(MAX_OWNERS + 7);
-        assert!(quotas.affords(late, 1, now));
-        assert!(!quotas.affords(late, 1, now));
-        assert!(!quotas.affords(owner(0), 1, now));
+        assert!(quotas.try_charge(late, 1, now));
+        assert!(!quotas.try_charge(late, 1, now));
+        assert!(!quotas.try_charge(owner(0), 1, now));
 
-        assert!(quotas.affords(late, 1, now.after(MAX_ACCESS_TTL)));
+        assert!(quotas.try_charge(late, 1, now.after(MAX_ACCESS_TTL)));
         assert_eq!(quotas.own.len(), 1);
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::LinkContext;
-use super::open::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
+use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
 use super::slots::Slots;
 use crate::net::callers::network;
 use crate::net::dial::Stream;
@@ -21,7 +21,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 type InFlight = Mutex<Slots<oneshot::Sender<()>>>;
 
 /// Accepts links until `stop` becomes true, then ends them.
-pub(super) async fn accept(room: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
+pub(super) async fn accept(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
     let slots = Arc::new(InFlight::default());
     let mut connections = JoinSet::new();
     loop {
@@ -29,11 +29,11 @@ pub(super) async fn accept(room: &Arc<LinkContext>, mut stop: watch::Receiver<bo
             biased;
             () = stopped(&mut stop) => return,
             Some(_) = connections.join_next() => continue,
-            accepted = room.sessions.accept() => accepted,
+            accepted = context.sessions.accept() => accepted,
         };
         match accepted {
             Ok((stream, from)) => {
-                connections.spawn(connection(room.clone(), stream, from, slots.clone()));
+                connections.spawn(connection(context.clone(), stream, from, slots.clone()));
             }
             Err(problem) => {
                 tracing::warn!(%problem, "cannot accept a replica link connection");
@@ -43,21 +43,21 @@ pub(super) async fn accept(room: &Arc<LinkContext>, mut stop: watch::Receiver<bo
     }
 }
 
-async fn connection(room: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
+async fn connection(context: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
     let ((end, ended), address) = (oneshot::channel(), network(from));
-    let slot = lock(&slots).take(address, room.is_known(address), end);
+    let slot = lock(&slots).take(address, context.is_known(address), end);
     let broken = |problem: &str| Err((None, HandshakeError::Broken(problem.to_owned())));
     let outcome = tokio::select! {
         biased;
         _ = ended => broken("the handshake was dropped to make room for other connections"),
-        outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, room.welcome(stream, from)) => {
+        outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, context.accept_handshake(stream, from)) => {
             outcome.unwrap_or_else(|_| broken("the handshake timed out"))
         }
     };
     lock(&slots).leave(slot);
     match outcome {
-        Ok(opened) => room.carry(Side::Called, opened).await,
-        Err((peer, failed)) => room.meetings.failed(Side::Called, peer, &failed),
+        Ok(opened) => context.run_link(Side::Responder, opened).await,
+        Err((peer, failed)) => context.handshakes.failed(Side::Responder, peer, &failed),
     }
 }
 

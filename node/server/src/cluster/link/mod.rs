@@ -1,12 +1,12 @@
 //! The replica link: connections that members keep to each other, on a port of its own. They carry the same sealed frames as HTTP. Frames to peers
 //! without a link go over HTTP.
 //!
-//! [`Links`] is the network port of the node. [`Port::run`] accepts connections, and opens those that this node has to open.
+//! [`Links`] is the network port of the node. [`LinkEndpoint::run`] accepts connections, and opens those that this node has to open.
 
 mod accept;
-mod carry;
+mod connection;
 mod dial;
-mod open;
+mod handshake;
 mod session;
 mod slots;
 mod tls;
@@ -19,22 +19,22 @@ use arc_swap::ArcSwap;
 use rustls::ClientConfig;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
-use symbolon_core::link::{Admitted, Place, Secrets, Status};
+use symbolon_core::link::{RequestTarget, Secrets, Status, VerifiedRequest};
 use tokio::sync::{Notify, watch};
 
-use self::open::Meetings;
+use self::handshake::HandshakeLog;
 use crate::cluster::peer_http::QUERY_PATH;
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::{Net, NetFault, Outgoing, Payload, Pending};
-use crate::telemetry::Meters;
+use crate::runtime::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
+use crate::telemetry::Metrics;
 
-pub use self::carry::{HEAD_BYTES, Link, MAX_AT_ONCE, Outbox};
+pub use self::connection::{HEAD_BYTES, Link, MAX_IN_FLIGHT, Outbox};
 pub use self::session::{Session, Sessions, TlsSessions};
-pub use self::slots::{MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, MemberAddresses, Slots};
+pub use self::slots::{MAX_HANDSHAKES, MAX_PER_ADDRESS, MemberAddresses, Slots};
 pub use self::tls::{ALPN, Identity, exporter, is_member};
 
 /// The pause between two log lines about requests that do not prove the link secret.
-const REFUSALS_TOLD: Duration = Duration::from_secs(60);
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The open links of a node, and HTTP for peers without a link.
 pub struct Links {
@@ -42,35 +42,35 @@ pub struct Links {
     secrets: Arc<ArcSwap<Secrets>>,
     open: Mutex<BTreeMap<NodeId, Arc<Link>>>,
     /// When a refused request was logged last.
-    refusal_told: Mutex<Option<tokio::time::Instant>>,
+    refusal_logged_at: Mutex<Option<tokio::time::Instant>>,
     /// Notified when the secrets have changed, so that peers are called again at once.
     changed: Notify,
 }
 
 /// A node's endpoint for replica links, before it is started.
-pub struct Port {
+pub struct LinkEndpoint {
     pub sessions: Arc<dyn Sessions>,
     pub links: Arc<Links>,
-    /// The source of chance.
+    /// The source of randomness.
     pub crypto: Crypto,
 }
 
-/// What accepting and calling share.
+/// State shared by the accepting and dialing tasks.
 struct LinkContext {
     links: Arc<Links>,
     sessions: Arc<dyn Sessions>,
     handle: Handle,
-    meetings: Meetings,
+    handshakes: HandshakeLog,
     crypto: Crypto,
     /// The addresses of members, by their records and by their earlier links.
-    known: Mutex<MemberAddresses>,
+    member_addresses: Mutex<MemberAddresses>,
 }
 
 impl Links {
     /// Begins without links. Frames to peers without a link go over `http`.
     pub fn new(http: Arc<dyn Net>, secrets: Secrets) -> Arc<Links> {
         let (secrets, changed) = (Arc::new(ArcSwap::from_pointee(secrets)), Notify::new());
-        Arc::new(Links { http, secrets, open: Mutex::default(), refusal_told: Mutex::default(), changed })
+        Arc::new(Links { http, secrets, open: Mutex::default(), refusal_logged_at: Mutex::default(), changed })
     }
 
     /// Replaces the link secrets. Links that the new secrets do not allow are ended.
@@ -84,21 +84,21 @@ impl Links {
     ///
     /// # Errors
     /// The header has to prove the secret, and does not.
-    pub fn admit(&self, place: Place<'_>, header: Option<&[u8]>) -> Result<Option<Admitted>, Status> {
+    pub fn admit(&self, place: RequestTarget<'_>, header: Option<&[u8]>) -> Result<Option<VerifiedRequest>, Status> {
         let admitted = self.secrets.load().admit(place, header);
         if let Err(status) = &admitted {
-            self.tell_refusal(*status);
+            self.log_refusal(*status);
         }
         admitted
     }
 
     /// Logs that requests do not prove the link secret: once a minute at most, since anybody can send such requests.
-    fn tell_refusal(&self, status: Status) {
-        let mut told = self.refusal_told.lock().unwrap_or_else(PoisonError::into_inner);
-        if told.is_some_and(|at| at.elapsed() < REFUSALS_TOLD) {
+    fn log_refusal(&self, status: Status) {
+        let mut logged_at = self.refusal_logged_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged_at.is_some_and(|at| at.elapsed() < REFUSAL_LOG_INTERVAL) {
             return;
         }
-        *told = Some(tokio::time::Instant::now());
+        *logged_at = Some(tokio::time::Instant::now());
         let reason = status.name();
         match status {
             Status::MacMismatch => {
@@ -121,18 +121,18 @@ impl Links {
         self.open().values().cloned().collect()
     }
 
-    fn to(&self, peer: NodeId) -> Option<Arc<Link>> {
+    fn link_to(&self, peer: NodeId) -> Option<Arc<Link>> {
         self.open().get(&peer).cloned()
     }
 
     /// Registers a link, and closes any earlier link with the same peer, since there is only one per peer.
-    fn keep(&self, link: Arc<Link>) {
+    fn register(&self, link: Arc<Link>) {
         if let Some(former) = self.open().insert(link.peer, link) {
             former.end();
         }
     }
 
-    fn forget(&self, link: &Arc<Link>) {
+    fn unregister(&self, link: &Arc<Link>) {
         let mut open = self.open();
         if open.get(&link.peer).is_some_and(|kept| Arc::ptr_eq(kept, link)) {
             open.remove(&link.peer);
@@ -145,9 +145,9 @@ impl Links {
 }
 
 impl Net for Links {
-    fn exchange(&self, mut request: Outgoing) -> Pending<Result<Vec<u8>, NetFault>> {
+    fn exchange(&self, mut request: PeerRequest) -> BoxFuture<Result<Vec<u8>, NetError>> {
         // Queries go over HTTP: links deliver frames to the replica, which does not answer queries.
-        let link = self.to(request.peer).filter(|_| request.path != QUERY_PATH);
+        let link = self.link_to(request.peer).filter(|_| request.path != QUERY_PATH);
         let (http, secrets) = (self.http.clone(), self.secrets.clone());
         Box::pin(async move {
             if let Some(link) = link {
@@ -159,7 +159,8 @@ impl Net for Links {
                 request.timeout = request.timeout.saturating_sub(begun.elapsed());
             }
             let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;
-            request.proof = secrets.load().asks(Place { to: request.peer.0, path: request.path }, frame);
+            request.proof =
+                secrets.load().sign_request(RequestTarget { to: request.peer.0, path: request.path }, frame);
             http.exchange(request).await
         })
     }
@@ -169,12 +170,16 @@ impl Net for Links {
     }
 }
 
-impl Port {
+impl LinkEndpoint {
     /// Opens and keeps links until `stop` becomes true.
-    pub async fn run(self, handle: Handle, meters: Arc<Meters>, stop: watch::Receiver<bool>) {
-        let Port { sessions, links, crypto } = self;
-        let (meetings, known) = (Meetings::new(meters), Mutex::default());
-        let room = Arc::new(LinkContext { links, sessions, handle, meetings, crypto, known });
-        tokio::join!(accept::accept(&room, stop.clone()), dial::keep(&room, stop.clone()));
+    pub async fn run(self, handle: Handle, meters: Arc<Metrics>, stop: watch::Receiver<bool>) {
+        let LinkEndpoint { sessions, links, crypto } = self;
+        let (handshakes, known) = (HandshakeLog::new(meters), Mutex::default());
+        let context = Arc::new(LinkContext { links, sessions, handle, handshakes, crypto, member_addresses: known });
+        tokio::join!(accept::accept(&context, stop.clone()), dial::maintain(&context, stop.clone()));
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{LinkEndpoint as Port, MAX_IN_FLIGHT as MAX_AT_ONCE, MAX_PER_ADDRESS as MAX_FOR_ONE_ADDRESS};

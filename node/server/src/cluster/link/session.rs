@@ -16,7 +16,7 @@ use crate::net::dial::Stream;
 use crate::net::server::Listen;
 use crate::net::tcp;
 use crate::runtime::handle::Handle;
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 
 pub struct Session {
     /// The member at the other end.
@@ -29,13 +29,13 @@ pub struct Session {
 /// Establishes authenticated sessions for the replica link. Simulations may use their own implementation.
 pub trait Sessions: Send + Sync {
     /// Waits for the next connection. Only the address of the caller is known.
-    fn accept(&self) -> Pending<io::Result<(Box<dyn Stream>, IpAddr)>>;
+    fn accept(&self) -> BoxFuture<io::Result<(Box<dyn Stream>, IpAddr)>>;
 
-    /// Makes a session of a connection that was accepted. Only members are accepted, as [`tls::is_member`] says.
-    fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> Pending<io::Result<Session>>;
+    /// Establishes a session on an accepted connection. The peer must be a member according to [`tls::is_member`].
+    fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> BoxFuture<io::Result<Session>>;
 
     /// Opens a session with this peer, and nobody else, at a host and port. Returns the peer's address too.
-    fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Pending<io::Result<(Session, IpAddr)>>;
+    fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> BoxFuture<io::Result<(Session, IpAddr)>>;
 }
 
 pub struct TlsSessions {
@@ -51,7 +51,7 @@ impl TlsSessions {
 }
 
 impl Sessions for TlsSessions {
-    fn accept(&self) -> Pending<io::Result<(Box<dyn Stream>, IpAddr)>> {
+    fn accept(&self) -> BoxFuture<io::Result<(Box<dyn Stream>, IpAddr)>> {
         let Some(listener) = self.listener.clone() else { return Box::pin(std::future::pending()) };
         Box::pin(async move {
             let (stream, from) = Listen::accept(&*listener).await?;
@@ -59,7 +59,7 @@ impl Sessions for TlsSessions {
         })
     }
 
-    fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> Pending<io::Result<Session>> {
+    fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> BoxFuture<io::Result<Session>> {
         let tls = TlsAcceptor::from(self.identity.server(members));
         Box::pin(async move {
             let stream = tls.accept(stream).await?;
@@ -70,14 +70,14 @@ impl Sessions for TlsSessions {
         })
     }
 
-    fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Pending<io::Result<(Session, IpAddr)>> {
+    fn call(&self, peer: Arc<PinnedPeer>, endpoint: Arc<str>) -> BoxFuture<io::Result<(Session, IpAddr)>> {
         let tls = TlsConnector::from(self.identity.client(peer.gossip_key));
         Box::pin(async move {
-            let stream = tcp::connect(&*place).await?;
+            let stream = tcp::connect(&*endpoint).await?;
             let address = stream.peer_addr()?.ip();
             // The peer is identified by its key. Its name is neither sent nor compared.
-            let nobody = ServerName::IpAddress(TlsIpAddr::V4(Ipv4Addr::from([0; 4])));
-            let stream = tls.connect(nobody, stream).await?;
+            let placeholder = ServerName::IpAddress(TlsIpAddr::V4(Ipv4Addr::from([0; 4])));
+            let stream = tls.connect(placeholder, stream).await?;
             let exporter = tls::exporter(stream.get_ref().1).map_err(io::Error::other)?;
             Ok((Session { peer: peer.node, exporter, stream: Box::new(stream) }, address))
         })

@@ -1,4 +1,5 @@
-//! Limits how many handshakes are in flight, so that strangers cost little. Strangers never take the slots of members.
+//! Limits concurrent handshakes, to bound the cost of unauthenticated connections. Connections from unknown addresses
+//! never displace those from members' addresses.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,7 +9,7 @@ use symbolon_core::crdt::NodeId;
 /// The maximum number of handshakes in flight, not counting those from members' addresses.
 pub const MAX_HANDSHAKES: usize = 256;
 /// The maximum number of handshakes in flight from one address.
-pub const MAX_FOR_ONE_ADDRESS: usize = 8;
+pub const MAX_PER_ADDRESS: usize = 8;
 
 /// The handshakes in flight, the oldest first. Dropping its `End` value aborts a handshake.
 pub struct Slots<End> {
@@ -28,9 +29,9 @@ pub struct MemberAddresses(BTreeMap<NodeId, [Option<IpAddr>; 2]>);
 
 impl MemberAddresses {
     /// Updates the addresses of a member. Without an open link `seen` is `None`, and the address of the last link still counts.
-    pub fn learn(&mut self, member: NodeId, said: Option<IpAddr>, seen: Option<IpAddr>) {
+    pub fn learn(&mut self, member: NodeId, advertised: Option<IpAddr>, seen: Option<IpAddr>) {
         let known = self.0.entry(member).or_default();
-        *known = [said, seen.or(known[1])];
+        *known = [advertised, seen.or(known[1])];
     }
 
     /// Forgets nodes that are no longer members.
@@ -54,12 +55,12 @@ impl<End> Slots<End> {
     /// Takes a slot for a connection from this address. Addresses of members have slots of their own. No connection is refused: if all slots are
     /// taken, the oldest handshake is ended, since an honest one takes a few milliseconds.
     pub fn take(&mut self, address: IpAddr, is_member: bool, end: End) -> u64 {
-        let from_there = |slot: &Slot<End>| slot.address == address;
-        let from_strangers = |slot: &Slot<End>| !slot.is_member;
-        if self.count(from_there) >= MAX_FOR_ONE_ADDRESS {
-            self.drop_oldest(from_there);
-        } else if !is_member && self.count(from_strangers) >= MAX_HANDSHAKES {
-            self.drop_oldest(from_strangers);
+        let same_address = |slot: &Slot<End>| slot.address == address;
+        let non_member = |slot: &Slot<End>| !slot.is_member;
+        if self.count(same_address) >= MAX_PER_ADDRESS {
+            self.drop_oldest(same_address);
+        } else if !is_member && self.count(non_member) >= MAX_HANDSHAKES {
+            self.drop_oldest(non_member);
         }
         self.next += 1;
         self.taken.insert(self.next, Slot { address, is_member, _end: end });
@@ -81,12 +82,12 @@ impl<End> Slots<End> {
         self.taken.is_empty()
     }
 
-    fn count(&self, which: impl Fn(&Slot<End>) -> bool) -> usize {
-        self.taken.values().filter(|slot| which(slot)).count()
+    fn count(&self, predicate: impl Fn(&Slot<End>) -> bool) -> usize {
+        self.taken.values().filter(|slot| predicate(slot)).count()
     }
 
-    fn drop_oldest(&mut self, which: impl Fn(&Slot<End>) -> bool) {
-        let oldest = self.taken.iter().find(|(_, slot)| which(slot)).map(|(id, _)| *id);
+    fn drop_oldest(&mut self, predicate: impl Fn(&Slot<End>) -> bool) {
+        let oldest = self.taken.iter().find(|(_, slot)| predicate(slot)).map(|(id, _)| *id);
         oldest.and_then(|id| self.taken.remove(&id));
     }
 }

@@ -149,7 +149,7 @@ impl ServerCertVerifier for PeerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         match p256_from_spki_der(key) == Some(self.0) {
             true => Ok(ServerCertVerified::assertion()),
-            false => Err(stranger()),
+            false => Err(unknown_key_error()),
         }
     }
 
@@ -193,7 +193,7 @@ impl ClientCertVerifier for MemberVerifier {
     ) -> Result<ClientCertVerified, Error> {
         match p256_from_spki_der(key).is_some_and(|key| is_member(&self.0.view(), &key)) {
             true => Ok(ClientCertVerified::assertion()),
-            false => Err(stranger()),
+            false => Err(unknown_key_error()),
         }
     }
 
@@ -233,7 +233,7 @@ fn verify(
     verify_tls13_signature_with_raw_key(message, &key, signature, &provider().signature_verification_algorithms)
 }
 
-fn stranger() -> Error {
+fn unknown_key_error() -> Error {
     Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
 }
 

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use symbolon_core::config::{Upstream, UpstreamProtocol};
 
 use super::{FIELDS, SECTION, UpstreamField};
-use crate::config::options::Given;
-use crate::config::{Problem, ProblemLocation, Settings};
+use crate::config::options::OptionValue;
+use crate::config::{ConfigProblem, ProblemLocation, Settings};
 
 pub(in crate::config) const GITHUB: &str = "https://github.com";
 /// The fields that apply only to some types, with those types.
@@ -30,7 +30,7 @@ pub(in crate::config) fn types_of(key: &str) -> &'static [&'static str] {
 }
 
 /// A provider whose fields have not been checked together yet.
-pub(in crate::config) struct Draft {
+pub(in crate::config) struct UpstreamDraft {
     /// Where the provider is defined.
     place: ProblemLocation,
     upstream: Upstream,
@@ -39,23 +39,23 @@ pub(in crate::config) struct Draft {
     given: BTreeSet<&'static str>,
 }
 
-impl Draft {
+impl UpstreamDraft {
     /// A provider with the defaults of all fields.
-    pub fn new(place: ProblemLocation) -> Draft {
+    pub fn new(place: ProblemLocation) -> UpstreamDraft {
         let mut upstream = Upstream::default();
         for field in FIELDS {
             let Some(default) = field.default.filter(|default| !default.is_empty()) else { continue };
             let set = field.kind.parse(default).and_then(|given| (field.set)(&mut upstream, given));
             set.expect("the default of a field is right");
         }
-        Draft { place, upstream, secret_file: None, given: BTreeSet::new() }
+        UpstreamDraft { place, upstream, secret_file: None, given: BTreeSet::new() }
     }
 
     pub fn name(&self) -> &str {
         &self.upstream.name
     }
 
-    pub fn set(&mut self, field: &UpstreamField, given: Given) -> Result<(), String> {
+    pub fn set(&mut self, field: &UpstreamField, given: OptionValue) -> Result<(), String> {
         self.given.insert(field.key);
         if field.key == "client_secret_file" {
             self.secret_file = given.clone().maybe_path();
@@ -64,10 +64,10 @@ impl Draft {
     }
 
     /// Adds the provider to the settings, and returns its problems.
-    pub fn add_to(self, settings: &mut Settings) -> Vec<Problem> {
+    pub fn add_to(self, settings: &mut Settings) -> Vec<ConfigProblem> {
         let mut messages = self.missing_fields();
         messages.extend(self.contradictions());
-        let Draft { place, mut upstream, secret_file, .. } = self;
+        let UpstreamDraft { place, mut upstream, secret_file, .. } = self;
         if !upstream.name.is_empty() && settings.upstreams.iter().any(|other| other.name == upstream.name) {
             messages.push(format!("the name {:?} is used by more than one provider", upstream.name));
         }
@@ -80,7 +80,7 @@ impl Draft {
         }
         settings.upstream_secret_files.extend(secret_file.map(|path| (upstream.name.clone(), path)));
         settings.upstreams.push(upstream);
-        let problem = |message| Problem { place: place.clone(), key: Some(SECTION.to_owned()), message };
+        let problem = |message| ConfigProblem { place: place.clone(), key: Some(SECTION.to_owned()), message };
         messages.into_iter().map(problem).collect()
     }
 

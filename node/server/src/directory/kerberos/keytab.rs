@@ -73,12 +73,12 @@ impl Keytab {
 /// The principal and the key version number of an entry.
 fn parse_entry(mut entry: &[u8]) -> Option<(String, u32)> {
     let count = u16::from_be_bytes(take(&mut entry)?);
-    let realm = String::from_utf8_lossy(counted(&mut entry)?);
+    let realm = String::from_utf8_lossy(length_prefixed(&mut entry)?);
     let parts: Vec<_> =
-        (0..count).map(|_| counted(&mut entry).map(String::from_utf8_lossy)).collect::<Option<_>>()?;
+        (0..count).map(|_| length_prefixed(&mut entry).map(String::from_utf8_lossy)).collect::<Option<_>>()?;
     // The name type and the timestamp precede the version, and the encryption type follows it.
     let [.., short_version, _, _] = take::<11>(&mut entry)?;
-    counted(&mut entry)?;
+    length_prefixed(&mut entry)?;
     let version = take(&mut entry).map(u32::from_be_bytes).filter(|version| *version != 0);
     Some((format!("{}@{realm}", parts.join("/")), version.unwrap_or(short_version.into())))
 }
@@ -88,7 +88,7 @@ fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
 }
 
 /// A string that its 16-bit length precedes.
-fn counted<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn length_prefixed<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = u16::from_be_bytes(take(bytes)?);
     bytes.split_off(..usize::from(length))
 }

@@ -19,7 +19,7 @@ use super::Keytab;
 use crate::config::Settings;
 use crate::directory::DirectoryError;
 use crate::runtime::clock::SystemClock;
-use crate::runtime::ports::{AcceptError, Acceptor, Clock, Pending, VerifiedTicket};
+use crate::runtime::ports::{AcceptError, Acceptor, BoxFuture, Clock, VerifiedTicket};
 
 /// The first argument with which the binary runs [`verify_standard_input`] instead of a command.
 pub const VERIFY_ARGUMENT: &str = "--internal-verify-kerberos-ticket";
@@ -77,7 +77,7 @@ impl Acceptor for ChildAcceptor {
         matches!(*checked, Some((_, None)))
     }
 
-    fn verify(&self, token: Vec<u8>) -> Pending<Result<VerifiedTicket, AcceptError>> {
+    fn verify(&self, token: Vec<u8>) -> BoxFuture<Result<VerifiedTicket, AcceptError>> {
         let (place, running) = (self.pending.clone().try_acquire_owned(), self.running.clone());
         let keytab = self.keytab.clone();
         Box::pin(async move {

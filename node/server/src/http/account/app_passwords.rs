@@ -5,18 +5,18 @@ use std::time::Duration;
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_core::ask::Actor;
 use symbolon_core::login::{AppPasswordStatus, CreateAppPassword, RevokeAppPasswords, Session};
+use symbolon_core::request::Actor;
 use symbolon_core::state::{Client, Namespace, View};
 use symbolon_core::time::Wall;
 
 use super::form::AccountForm;
-use super::{Instead, shown_day};
-use crate::http::login::people::{go, not_now, render};
-use crate::http::middleware::read::soon;
+use super::{EarlyResponse, date_element};
+use crate::http::login::sign_in_pages::{render, see_other, unavailable_page};
+use crate::http::middleware::read::brief_wait;
 use crate::http::middleware::routing::{Routes, post};
-use crate::http::pages::{Pages, Site};
-use crate::i18n::{Texts, Words};
+use crate::http::pages::{PageContext, Site};
+use crate::i18n::{SafeHtml, Texts};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -27,29 +27,29 @@ pub(super) fn routes() -> Routes {
 }
 
 /// An app password in a list.
-pub(in crate::http) struct ShownAppPassword<'a> {
+pub(in crate::http) struct AppPasswordRow<'a> {
     pub(in crate::http) id: String,
     pub(in crate::http) name: String,
     /// The app, and the username that it expects.
-    pub(in crate::http) usage: Words<'a>,
+    pub(in crate::http) usage: SafeHtml<'a>,
     /// When it was created, and when it expires.
-    pub(in crate::http) dates: Words<'a>,
+    pub(in crate::http) dates: SafeHtml<'a>,
     /// Why it is not accepted.
-    pub(in crate::http) problem: Option<Words<'a>>,
+    pub(in crate::http) problem: Option<SafeHtml<'a>>,
 }
 
 pub(super) struct AppPasswordSection<'a> {
-    pub(super) passwords: Vec<ShownAppPassword<'a>>,
+    pub(super) passwords: Vec<AppPasswordRow<'a>>,
     /// The names and IDs of the apps for which the user can create a password.
     pub(super) apps: Vec<(String, String)>,
 }
 
 impl<'a> AppPasswordSection<'a> {
-    pub(super) fn of(app: &'a Pages, view: &View, session: &Session) -> AppPasswordSection<'a> {
+    pub(super) fn of(app: &'a PageContext, view: &View, session: &Session) -> AppPasswordSection<'a> {
         let apps = view.apps_for_passwords(session).map(|(id, client)| (client.name.clone(), id.to_owned()));
         let mut apps: Vec<_> = apps.collect();
         apps.sort_by_cached_key(|(name, _)| name.to_lowercase());
-        AppPasswordSection { passwords: listed(&app.text, view, &session.user, app.now()), apps }
+        AppPasswordSection { passwords: rows(&app.text, view, &session.user, app.now()), apps }
     }
 }
 
@@ -69,16 +69,16 @@ fn names<'a>(view: &'a View, client: &'a str, user: &'a str) -> (&'a str, &'a st
 }
 
 /// A user's app passwords, for the account page and the console.
-pub(in crate::http) fn listed<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<ShownAppPassword<'a>> {
+pub(in crate::http) fn rows<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AppPasswordRow<'a>> {
     let own = &text.app_passwords;
     let shown = view.app_passwords(user).into_iter().map(|(id, password)| {
-        let ((app, username), created) = (names(view, &password.client, user), shown_day(text, password.created));
-        ShownAppPassword {
+        let ((app, username), created) = (names(view, &password.client, user), date_element(text, password.created));
+        AppPasswordRow {
             id: id.to_owned(),
             name: password.name.clone(),
             usage: own.usage(app, username),
             dates: match password.expires {
-                Some(expires) => own.valid_until(created, shown_day(text, expires)),
+                Some(expires) => own.valid_until(created, date_element(text, expires)),
                 None => own.valid_since(created),
             },
             problem: match view.app_password_status(user, password, now) {
@@ -91,7 +91,7 @@ pub(in crate::http) fn listed<'a>(text: &'a Texts, view: &View, user: &str, now:
     shown.collect()
 }
 
-async fn create(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn create(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
     let field = |name| form.get(name).unwrap_or_default().to_owned();
     // Text that is not a number is out of range, so that it is refused.
     let lifetime = form
@@ -117,12 +117,12 @@ async fn create(AccountForm(person, form): AccountForm) -> Result<Response, Inst
 }
 
 /// Needs no recent sign-in, because a user who has lost a device is in a hurry.
-async fn revoke(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn revoke(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
     let (app, user) = (&person.app, &person.session.user);
     let question = RevokeAppPasswords { user: user.clone(), id: Some(form.get("revoke").unwrap_or_default().into()) };
-    match app.ask(Actor::User(user.clone()), question, Some(soon())).await {
-        Ok((Ok(()), _)) => Ok(go(&app.site().at("/ui/account?done=app-password-revoked"))),
-        Ok((Err(_), _)) => Err(person.again(app.text.app_passwords.not_found())),
-        Err(unavailable) => Err(not_now(app, &unavailable.to_string())),
+    match app.ask(Actor::User(user.clone()), question, Some(brief_wait())).await {
+        Ok((Ok(()), _)) => Ok(see_other(&app.site().at("/ui/account?done=app-password-revoked"))),
+        Ok((Err(_), _)) => Err(person.show_error(app.text.app_passwords.not_found())),
+        Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
     }
 }

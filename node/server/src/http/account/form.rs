@@ -7,16 +7,16 @@ use axum::extract::{ConnectInfo, FromRequest, FromRequestParts, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::oauth::Form;
 
-use super::Person;
-use crate::http::login::people::MAX_BYTES;
+use super::AccountOwner;
 use crate::http::login::session::SameOrigin;
 use crate::http::login::shown_user;
+use crate::http::login::sign_in_pages::MAX_BYTES;
 use crate::http::middleware::read;
-use crate::http::pages::Pages;
+use crate::http::pages::PageContext;
 use crate::http::{ApiError, App};
 
 /// A form from one of this server's pages that was shown to the user who is signed in now.
-pub(super) struct AccountForm(pub(super) Person, pub(super) Form);
+pub(super) struct AccountForm(pub(super) AccountOwner, pub(super) Form);
 
 impl FromRequest<Arc<App>> for AccountForm {
     type Rejection = Response;
@@ -26,7 +26,8 @@ impl FromRequest<Arc<App>> for AccountForm {
         let peer = ConnectInfo::<SocketAddr>::from_request_parts(&mut parts, app).await;
         let ConnectInfo(peer) = peer.map_err(IntoResponse::into_response)?;
         SameOrigin::from_request_parts(&mut parts, app).await.map_err(IntoResponse::into_response)?;
-        let person = Person::find(Pages::new(app, &parts.headers, &parts.uri), peer, &parts.headers).await?;
+        let person =
+            AccountOwner::find(PageContext::new(app, &parts.headers, &parts.uri), peer, &parts.headers).await?;
         let body = read::body(body, MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
         let form = Form::parse(&body);
         let form = form.map_err(|error| ApiError::new(400, "invalid", error.description).into_response())?;

@@ -1,5 +1,6 @@
-//! The page on which people look after their own account: sessions, passkeys, password, second step. Each part has its own template in
-//! `templates/account/`. A change of password or factors, other than a new passkey, ends all sessions, and this browser gets a new one.
+//! The account page, where users manage their sessions, passkeys, password and second factor. Each section has a
+//! template in `templates/account/`. Changing the password or a factor, other than adding a passkey, ends all
+//! sessions and gives this browser a new one.
 
 pub(super) mod app_passwords;
 pub(super) mod enrolment;
@@ -7,7 +8,7 @@ mod form;
 pub(super) mod notifications;
 pub(super) mod profile;
 pub(super) mod rate_limit;
-pub(super) mod ways_in;
+pub(super) mod sign_in_methods;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,14 +27,15 @@ use serde_json::json;
 use symbolon_core::admin::{
     EndListedSession, EndSessions, {Conditional, Precondition},
 };
-use symbolon_core::ask::{Actor, Question, Receipt};
 use symbolon_core::config::Upstream;
-use symbolon_core::login::webauthn::Answer;
+use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::{
-    AccountFault, AddPasskey, ChangePassword, Codes, ContinueAfter, NewAuthenticator, NewPasskey, NewRecoveryCodes,
-    RemovePasskey, Session, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream, totp,
+    AccountFault, AddPasskey, AuthenticatorSetup, BeginPasskeyRegistration, ChangePassword, ConfirmAuthenticator,
+    DisableSecondFactor, NewRecoveryCodes, PlainRecoveryCodes, ReissueSession, RemovePasskey, Session,
+    SetUpAuthenticator, UnlinkUpstream, totp,
 };
-use symbolon_core::oauth::{Form, TakeBack};
+use symbolon_core::oauth::{Form, RevokeConsent};
+use symbolon_core::request::{Actor, Question, Receipt};
 use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope, View};
 use symbolon_core::time::Wall;
 use time::Month;
@@ -42,22 +44,24 @@ use zeroize::Zeroizing;
 use self::app_passwords::AppPasswordSection;
 use self::form::AccountForm;
 use self::profile::ProfileSection;
-use super::pages::{Pages, Site};
+use super::pages::{PageContext, Site};
 use super::{ApiError, App};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::date;
 use crate::http::login::browsers::{self, SignInSource};
-use crate::http::login::consent::{place_of, words_of};
+use crate::http::login::consent::{describe_scope, scope_order};
 use crate::http::login::new_password;
-use crate::http::login::pending::Onward;
-use crate::http::login::people::{first_step, go, go_on, leave, not_now, render};
-use crate::http::login::session::{Signed, open, session_id};
+use crate::http::login::pending::ReturnTarget;
+use crate::http::login::session::{CallerSession, open, session_id};
 use crate::http::login::shown_user;
 use crate::http::login::sign_in::Cookies;
+use crate::http::login::sign_in_pages::{
+    continue_to, finish_sign_out, first_step, render, see_other, unavailable_page,
+};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, soon};
+use crate::http::middleware::read::{Json, brief_wait};
 use crate::http::middleware::routing::{Routes, get, post};
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -68,11 +72,11 @@ pub(super) fn routes() -> Routes {
         .route("/ui/account/sessions/end", post(end_session))
         .route("/ui/account/apps/remove", post(remove_app))
         .route("/ui/account/password", post(change_password))
-        .route("/ui/account/authenticator", post(set_up_app))
-        .route("/ui/account/authenticator/confirm", post(confirm_app))
-        .route("/ui/account/recovery-codes", post(make_codes))
-        .route("/ui/account/second-step/stop", post(stop_second_step))
-        .route("/ui/account/passkeys", post(ask_for_new_passkey))
+        .route("/ui/account/authenticator", post(set_up_authenticator))
+        .route("/ui/account/authenticator/confirm", post(confirm_authenticator))
+        .route("/ui/account/recovery-codes", post(create_recovery_codes))
+        .route("/ui/account/second-step/stop", post(disable_second_factor))
+        .route("/ui/account/passkeys", post(passkey_options))
         .route("/ui/account/passkeys/answer", post(add_passkey))
         .route("/ui/account/passkeys/remove", post(remove_passkey))
         .route("/ui/account/upstreams/remove", post(remove_account))
@@ -92,66 +96,66 @@ struct AccountPage<'a> {
     /// Administrators get a link to the console.
     is_admin: bool,
     /// The confirmation of a change that was just made.
-    done: Option<Words<'a>>,
-    problem: Option<Words<'a>>,
+    done: Option<SafeHtml<'a>>,
+    problem: Option<SafeHtml<'a>>,
     /// The name of the page section whose form is open.
     open: &'a str,
     /// Whether the sign-in is recent, and had a second factor if the person has one. Only then may they change how they sign in.
     may_change: bool,
-    since: Words<'a>,
-    until: Words<'a>,
-    sessions: Vec<ShownSession<'a>>,
-    apps: Vec<ShownApp<'a>>,
+    since: SafeHtml<'a>,
+    until: SafeHtml<'a>,
+    sessions: Vec<SessionRow<'a>>,
+    apps: Vec<AuthorizedAppRow<'a>>,
     app_passwords: AppPasswordSection<'a>,
-    passkeys: Vec<ShownPasskey<'a>>,
+    passkeys: Vec<PasskeyRow<'a>>,
     /// How many of the passkeys work at the issuer URL.
     usable_passkeys: usize,
     /// Whether passkeys are the user's only sign-in method.
     is_passkey_only: bool,
-    password_changed: Option<Words<'a>>,
+    password_changed: Option<SafeHtml<'a>>,
     /// Whether the password is that of the organisation's directory, where people also change it.
     has_directory_password: bool,
     min_password_chars: usize,
     has_app: bool,
     /// Whether a policy requires two-factor authentication of the user.
     is_required: bool,
-    /// How many recovery codes are left; `None` without a second step.
+    /// The number of remaining recovery codes, or `None` without a second factor.
     codes_left: Option<usize>,
     /// Other providers at which people may sign in.
     upstreams: Vec<&'a Upstream>,
     /// The accounts at other providers with which this person signs in.
-    accounts: Vec<ShownAccount<'a>>,
+    accounts: Vec<UpstreamAccountRow<'a>>,
 }
 
 /// An account at another provider.
-pub(super) struct ShownAccount<'a> {
+pub(super) struct UpstreamAccountRow<'a> {
     pub(super) id: String,
     pub(super) provider: String,
     pub(super) name: String,
-    pub(super) added: Words<'a>,
+    pub(super) added: SafeHtml<'a>,
 }
 
 /// A browser in which the person is signed in.
-pub(super) struct ShownSession<'a> {
+pub(super) struct SessionRow<'a> {
     pub(super) id: String,
-    pub(super) browser: Words<'a>,
+    pub(super) browser: SafeHtml<'a>,
     pub(super) address: Option<String>,
-    pub(super) since: Words<'a>,
+    pub(super) since: SafeHtml<'a>,
     is_this: bool,
 }
 
 /// An app that has access to the account.
-pub(super) struct ShownApp<'a> {
+pub(super) struct AuthorizedAppRow<'a> {
     pub(super) id: String,
     pub(super) name: String,
-    pub(super) since: Words<'a>,
-    pub(super) may: Vec<Words<'a>>,
+    pub(super) since: SafeHtml<'a>,
+    pub(super) may: Vec<SafeHtml<'a>>,
 }
 
-struct ShownPasskey<'a> {
+struct PasskeyRow<'a> {
     id: String,
     name: String,
-    added: Words<'a>,
+    added: SafeHtml<'a>,
     is_synced: bool,
     is_usable: bool,
 }
@@ -168,7 +172,7 @@ struct AuthenticatorPage<'a> {
     request: &'a str,
     /// Whether the user has an enrolment ticket instead of a session.
     is_enrolment: bool,
-    problem: Option<Words<'a>>,
+    problem: Option<SafeHtml<'a>>,
 }
 
 /// The secret of a new authenticator app, in three forms.
@@ -180,7 +184,7 @@ struct AuthenticatorSecret {
 }
 
 impl AuthenticatorSecret {
-    fn of(site: &Site, user: &str, started: &SetUpStarted) -> AuthenticatorSecret {
+    fn of(site: &Site, user: &str, started: &AuthenticatorSetup) -> AuthenticatorSecret {
         let address = match site.name == site.host {
             true => started.address.clone(),
             false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
@@ -198,8 +202,8 @@ impl AuthenticatorSecret {
 #[template(path = "recovery-codes.html")]
 struct RecoveryCodesPage {
     site: Site,
-    codes: Codes,
-    /// Where the person goes on.
+    codes: PlainRecoveryCodes,
+    /// The URL at which the user continues.
     next: String,
 }
 
@@ -209,24 +213,29 @@ impl AccountPage<'_> {
     }
 }
 
-/// A signed-in person on a page about their account. People without a session are sent to sign in, and come back.
-pub(super) struct Person {
-    pub(super) app: Pages,
+/// The signed-in user of an account page. A request without a session is redirected to the sign-in page, and returns
+/// afterwards.
+pub(super) struct AccountOwner {
+    pub(super) app: PageContext,
     pub(super) session: Session,
     /// The browser and the network address of the request.
     place: SignInSource,
 }
 
 /// The answer to a request that cannot be served, such as a redirect to the sign-in page.
-type Instead = Response;
+type EarlyResponse = Response;
 
-impl Person {
-    pub(super) async fn find(app: Pages, peer: SocketAddr, headers: &HeaderMap) -> Result<Person, Instead> {
-        let place = app.place_of(peer.ip(), headers);
+impl AccountOwner {
+    pub(super) async fn find(
+        app: PageContext,
+        peer: SocketAddr,
+        headers: &HeaderMap,
+    ) -> Result<AccountOwner, EarlyResponse> {
+        let source = app.source_of(peer.ip(), headers);
         match open(&app, headers, peer.ip().to_string()).await {
-            Ok(session) => Ok(Person { app, session, place }),
+            Ok(session) => Ok(AccountOwner { app, session, place: source }),
             Err(none) if none.status == 401 => Err(sign_in_again(&app)),
-            Err(other) => Err(not_now(&app, &other.message)),
+            Err(other) => Err(unavailable_page(&app, &other.message)),
         }
     }
 
@@ -245,7 +254,7 @@ impl Person {
         let actor = Actor::User(self.session.user.clone());
         let (answer, receipt) = self
             .app
-            .change_own_account(&self.session.user, Conditional(preconditions, question), Some(soon()))
+            .change_own_account(&self.session.user, Conditional(preconditions, question), Some(brief_wait()))
             .await?;
         let answer = answer?;
         if let Err(fault) = &answer {
@@ -261,8 +270,8 @@ impl Person {
     {
         let (answer, receipt) = self.apply_if(Vec::new(), question).await?;
         let actor = Actor::User(self.session.user.clone());
-        self.app.tell_all_apps(&self.session.user);
-        let next = self.app.ask(actor, ContinueAfter { session: self.session.clone(), receipt }, None).await?.0?;
+        self.app.notify_user_logout(&self.session.user);
+        let next = self.app.ask(actor, ReissueSession { session: self.session.clone(), receipt }, None).await?.0?;
         self.app.list_session(&next.session, self.place);
         let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
         let mut cookies = Cookies::of_session(&self.app, &next.cookie, left_s);
@@ -276,12 +285,12 @@ impl Person {
     where
         Q: Question<Answer = Result<(), AccountFault>>,
     {
-        let next = match form.get("onward").and_then(Onward::parse) {
-            Some(onward) => ways_in::redirect(&self.app, Some(onward)),
-            None => go(&format!("{}/ui/account?done={done}", self.app.site().root)),
+        let next = match form.get("onward").and_then(ReturnTarget::parse) {
+            Some(onward) => sign_in_methods::redirect(&self.app, Some(onward)),
+            None => see_other(&format!("{}/ui/account?done={done}", self.app.site().root)),
         };
         match self.change(question).await {
-            Ok(((), cookie)) => with(next, cookie),
+            Ok(((), cookie)) => with_cookies(next, cookie),
             Err(error) => self.refuse(&error),
         }
     }
@@ -289,33 +298,33 @@ impl Person {
     fn refuse(&self, error: &ApiError) -> Response {
         match error.status {
             403 => sign_in_again(&self.app),
-            503 => not_now(&self.app, &error.message),
-            401 => self.again(self.app.text.account.too_late()),
+            503 => unavailable_page(&self.app, &error.message),
+            401 => self.show_error(self.app.text.account.too_late()),
             status => {
-                let page = self.again(self.app.text.account.refused(&*self.app.text.say(&error.message)));
+                let page = self.show_error(self.app.text.account.refused(&*self.app.text.say(&error.message)));
                 if status == 429 { (StatusCode::TOO_MANY_REQUESTS, page).into_response() } else { page }
             }
         }
     }
 
-    fn again(&self, problem: Words<'_>) -> Response {
+    fn show_error(&self, problem: SafeHtml<'_>) -> Response {
         (StatusCode::BAD_REQUEST, self.page("", Some(problem))).into_response()
     }
 
-    fn page(&self, query: &str, problem: Option<Words<'_>>) -> Response {
+    fn page(&self, query: &str, problem: Option<SafeHtml<'_>>) -> Response {
         self.page_with(query, problem, ProfileSection::of(&self.app, &self.app.handle.view(), &self.session.user))
     }
 
-    fn page_with(&self, query: &str, problem: Option<Words<'_>>, section: ProfileSection<'_>) -> Response {
+    fn page_with(&self, query: &str, problem: Option<SafeHtml<'_>>, section: ProfileSection<'_>) -> Response {
         let (view, now, text) = (self.app.handle.view(), self.app.now(), &*self.app.text);
         let Session { user, authenticated, expires, .. } = &self.session;
         let profile = view.user(user).map(|user| user.profile.clone()).unwrap_or_default();
         let credential = view.credential(user);
         let value = |name: &str| query.strip_prefix(name).and_then(|rest| rest.strip_prefix('='));
-        let shown = |key: &&Passkey| ShownPasskey {
+        let shown = |key: &&Passkey| PasskeyRow {
             id: URL_SAFE_NO_PAD.encode(&key.credential),
             name: key.name.clone(),
-            added: shown_day(text, key.added),
+            added: date_element(text, key.added),
             is_synced: key.is_synced,
             is_usable: view.is_usable_passkey(key),
         };
@@ -326,19 +335,19 @@ impl Person {
             email: profile.email,
             profile: section,
             is_admin: view.is_admin(user),
-            done: value("done").and_then(|what| done(&self.app, what)),
+            done: value("done").and_then(|what| confirmation(&self.app, what)),
             problem,
             open: value("open").unwrap_or_default(),
             may_change: self.session.may_change(&view, now),
-            since: shown_moment(text, *authenticated),
-            until: shown_moment(text, *expires),
+            since: time_element(text, *authenticated),
+            until: time_element(text, *expires),
             sessions: self.sessions(&view, now),
             apps: apps(text, &view, user, now),
             app_passwords: AppPasswordSection::of(&self.app, &view, &self.session),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
             usable_passkeys: view.usable_passkeys(user).len(),
             is_passkey_only: view.is_passkey_only(user),
-            password_changed: credential.map(|credential| shown_day(text, credential.changed)),
+            password_changed: credential.map(|credential| date_element(text, credential.changed)),
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
             upstreams: view.upstreams().collect(),
             accounts: accounts(text, &view, user),
@@ -353,63 +362,63 @@ impl Person {
     }
 
     /// The person's sessions. This browser's session comes first, even if the stored list lacks it.
-    fn sessions(&self, view: &View, now: Wall) -> Vec<ShownSession<'_>> {
+    fn sessions(&self, view: &View, now: Wall) -> Vec<SessionRow<'_>> {
         let (text, own) = (&*self.app.text, &self.session);
         let mut listed = view.sessions_of(&own.user, now);
         if listed.iter().all(|session| session.sid != own.sid) {
-            listed.push(self.place.of(own));
+            listed.push(self.place.to_listed(own));
         }
         listed.sort_by_key(|session| session.sid != own.sid);
-        listed.iter().map(|session| shown_session(text, session, own)).collect()
+        listed.iter().map(|session| session_row(text, session, own)).collect()
     }
 }
 
 /// A session for a list that is shown to the owner of the session `own`.
-pub(super) fn shown_session<'a>(text: &'a Texts, session: &ListedSession, own: &Session) -> ShownSession<'a> {
-    ShownSession {
+pub(super) fn session_row<'a>(text: &'a Texts, session: &ListedSession, own: &Session) -> SessionRow<'a> {
+    SessionRow {
         id: session.id(),
-        browser: browsers::words(text, session.browser),
+        browser: browsers::describe(text, session.browser),
         address: session.address.map(|address| address.to_string()),
-        since: shown_moment(text, session.since),
+        since: time_element(text, session.since),
         is_this: session.sid == own.sid,
     }
 }
 
 /// The accounts at other providers with which a person signs in.
-pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<ShownAccount<'a>> {
+pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<UpstreamAccountRow<'a>> {
     let provider = |issuer: &str| {
         let known = view.upstreams().find(|upstream| upstream.account_issuer() == issuer);
         known.map_or(issuer, Upstream::label).to_owned()
     };
-    let shown = view.upstream_identities(user).into_iter().map(|(id, account)| ShownAccount {
+    let shown = view.upstream_identities(user).into_iter().map(|(id, account)| UpstreamAccountRow {
         id,
         provider: provider(&account.issuer),
         name: account.name.clone(),
-        added: shown_day(text, account.added),
+        added: date_element(text, account.added),
     });
     shown.collect()
 }
 
 /// The apps that have access to an account, each with its scopes in words.
-pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<ShownApp<'a>> {
+pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AuthorizedAppRow<'a>> {
     let may = |scope: &String| {
         let description = view.get::<Scope>(scope).map(|scope| scope.description.as_str()).unwrap_or_default();
-        words_of(text, scope, description).0
+        describe_scope(text, scope, description).0
     };
     let shown = view.apps_of(user, now).into_iter().map(|app| {
         let ListedApp { client, name, since, mut scopes, is_device, stays_connected, .. } = app;
         scopes.extend(stays_connected.then(|| "offline_access".to_owned()));
         let mut scopes: Vec<&String> = scopes.iter().collect();
-        scopes.sort_by_key(|name| place_of(name));
+        scopes.sort_by_key(|name| scope_order(name));
         let device = is_device.then(|| text.apps.device());
         let may = device.into_iter().chain(scopes.into_iter().map(may)).collect();
-        ShownApp { id: client, name, since: shown_day(text, since), may }
+        AuthorizedAppRow { id: client, name, since: date_element(text, since), may }
     });
     shown.collect()
 }
 
 /// The confirmation for the parameter `done` in the address of the page.
-fn done<'a>(app: &'a Pages, what: &str) -> Option<Words<'a>> {
+fn confirmation<'a>(app: &'a PageContext, what: &str) -> Option<SafeHtml<'a>> {
     let text = &app.text;
     Some(match what {
         "password" => text.password.changed(),
@@ -421,41 +430,41 @@ fn done<'a>(app: &'a Pages, what: &str) -> Option<Words<'a>> {
         "app-password-revoked" => text.app_passwords.revoked(),
         "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
         "account-removed" => and_signed_out(text, text.upstreams.removed()),
-        _ => return profile::done(text, what),
+        _ => return profile::confirmation(text, what),
     })
 }
 
 /// The confirmation of a change that also ended the user's other sessions.
-fn and_signed_out(text: &Texts, done: Words<'_>) -> Words<'static> {
-    Words::joined([done, text.account.sessions_ended()], " ")
+fn and_signed_out(text: &Texts, done: SafeHtml<'_>) -> SafeHtml<'static> {
+    SafeHtml::join([done, text.account.sessions_ended()], " ")
 }
 
-fn sign_in_again(app: &Pages) -> Response {
-    go(&format!("{}/ui/sign-in?to=/ui/account", app.site().root))
+fn sign_in_again(app: &PageContext) -> Response {
+    see_other(&format!("{}/ui/sign-in?to=/ui/account", app.site().root))
 }
 
-fn with(mut response: Response, cookies: Cookies) -> Response {
+fn with_cookies(mut response: Response, cookies: Cookies) -> Response {
     cookies.set(response.headers_mut());
     response
 }
 
 /// A timestamp for a page. A script converts it to the reader's time zone.
-pub(super) fn shown_moment(text: &Texts, at: Wall) -> Words<'static> {
-    Words::time(at, &moment(text, at))
+pub(super) fn time_element(text: &Texts, at: Wall) -> SafeHtml<'static> {
+    SafeHtml::time(at, &format_time(text, at))
 }
 
 /// The date of a timestamp, which is also shown in the reader's time zone.
-pub(super) fn shown_day(text: &Texts, at: Wall) -> Words<'static> {
-    Words::date(at, &day(text, at))
+pub(super) fn date_element(text: &Texts, at: Wall) -> SafeHtml<'static> {
+    SafeHtml::date(at, &format_date(text, at))
 }
 
 /// Formats a timestamp, such as `6 Nov 2026, 08:49 UTC`.
-pub(super) fn moment(text: &Texts, at: Wall) -> Words<'_> {
-    text.dates.moment(day(text, at), date::hour_and_minute(at))
+pub(super) fn format_time(text: &Texts, at: Wall) -> SafeHtml<'_> {
+    text.dates.moment(format_date(text, at), date::hour_and_minute(at))
 }
 
 /// Such as `6 Nov 2026`.
-pub(super) fn day(text: &Texts, at: Wall) -> Words<'_> {
+pub(super) fn format_date(text: &Texts, at: Wall) -> SafeHtml<'_> {
     let (date, text) = (date::utc(at), &text.dates);
     let month = match date.month() {
         Month::January => text.january(),
@@ -475,102 +484,114 @@ pub(super) fn day(text: &Texts, at: Wall) -> Words<'_> {
 }
 
 async fn show(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
-) -> Result<Response, Instead> {
-    Ok(Person::find(app, peer, &headers).await?.page(&query.unwrap_or_default(), None))
+) -> Result<Response, EarlyResponse> {
+    Ok(AccountOwner::find(app, peer, &headers).await?.page(&query.unwrap_or_default(), None))
 }
 
-async fn sign_out_everywhere(AccountForm(Person { app, session, .. }, _): AccountForm) -> Result<Response, Instead> {
+async fn sign_out_everywhere(
+    AccountForm(AccountOwner { app, session, .. }, _): AccountForm,
+) -> Result<Response, EarlyResponse> {
     let question = EndSessions { user: session.user.clone() };
     match app.revoke_own_access(&session.user, question).await {
         Ok((Ok(()), _)) => {
-            app.tell_all_apps(&session.user);
-            Ok(leave(&app, Some(session), None).await)
+            app.notify_user_logout(&session.user);
+            Ok(finish_sign_out(&app, Some(session), None).await)
         }
         Ok((Err(refusal), _)) => Err(ApiError::from(refusal).into_response()),
-        Err(unavailable) => Err(not_now(&app, &unavailable.to_string())),
+        Err(unavailable) => Err(unavailable_page(&app, &unavailable.to_string())),
     }
 }
 
-/// Signs another browser out. That takes no fresh sign-in, because people who lost a device are in a hurry.
-async fn end_session(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
-    let (app, user) = (&person.app, &person.session.user);
-    let over = || person.again(app.text.sessions.already_over());
+/// Signs another browser out. No recent sign-in is required, so that a user who has lost a device can act quickly.
+async fn end_session(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let (app, user) = (&owner.app, &owner.session.user);
+    let over = || owner.show_error(app.text.sessions.already_over());
     let sid = session_id(form.get("end").unwrap_or_default()).ok_or_else(over)?;
     let question = EndListedSession { user: user.clone(), sid };
     match app.revoke_own_access(user, question).await {
         Ok((Ok(()), _)) => {
-            app.tell_apps(sid);
-            Ok(go(&format!("{}/ui/account?done=session-ended", app.site().root)))
+            app.notify_logout(sid);
+            Ok(see_other(&format!("{}/ui/account?done=session-ended", app.site().root)))
         }
         Ok((Err(_), _)) => Err(over()),
-        Err(unavailable) => Err(not_now(app, &unavailable.to_string())),
+        Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
     }
 }
 
-/// Takes away an app's access to the account. That takes no fresh sign-in, since nobody gains anything by it.
-async fn remove_app(AccountForm(Person { app, session, .. }, form): AccountForm) -> Result<Response, Instead> {
-    let question = TakeBack { user: session.user.clone(), client: form.get("remove").unwrap_or_default().to_owned() };
+/// Revokes an app's access to the account. No recent sign-in is required, because this grants nothing.
+async fn remove_app(
+    AccountForm(AccountOwner { app, session, .. }, form): AccountForm,
+) -> Result<Response, EarlyResponse> {
+    let question =
+        RevokeConsent { user: session.user.clone(), client: form.get("remove").unwrap_or_default().to_owned() };
     match app.revoke_own_access(&session.user, question).await {
-        Ok(_) => Ok(go(&format!("{}/ui/account?done=app-removed", app.site().root))),
-        Err(unavailable) => Err(not_now(&app, &unavailable.to_string())),
+        Ok(_) => Ok(see_other(&format!("{}/ui/account?done=app-removed", app.site().root))),
+        Err(unavailable) => Err(unavailable_page(&app, &unavailable.to_string())),
     }
 }
 
-async fn change_password(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn change_password(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
-    let refused = || person.again(new_password::refusal(&person.app, &person.session.user, &password));
+    let refused = || owner.show_error(new_password::refusal(&owner.app, &owner.session.user, &password));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
-    let question = ChangePassword { session: person.session.clone(), password: password.clone() };
-    match person.change(question).await {
-        Ok(((), cookie)) => Ok(with(go(&format!("{}/ui/account?done=password", person.app.site().root)), cookie)),
+    let question = ChangePassword { session: owner.session.clone(), password: password.clone() };
+    match owner.change(question).await {
+        Ok(((), cookie)) => {
+            Ok(with_cookies(see_other(&format!("{}/ui/account?done=password", owner.app.site().root)), cookie))
+        }
         Err(error) if error.error == "invalid" => Err(refused()),
-        Err(error) => Err(person.refuse(&error)),
+        Err(error) => Err(owner.refuse(&error)),
     }
 }
 
 /// Shows the secret for an authenticator app. Nothing is turned on before the person enters a code from it.
-async fn set_up_app(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn set_up_authenticator(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let request = form.get("request").unwrap_or_default();
-    let (app, session) = (&person.app, person.session.clone());
+    let (app, session) = (&owner.app, owner.session.clone());
     let answer = app.ask(Actor::User(session.user.clone()), SetUpAuthenticator { session }, None).await;
     let started = match answer {
         Ok((Ok(started), _)) => started,
-        Ok((Err(AccountFault::SignInAgain), _)) if !request.is_empty() => return Err(go(&first_step(app, request))),
-        Ok((Err(fault), _)) => return Err(person.refuse(&fault.into())),
-        Err(unavailable) => return Err(not_now(app, &unavailable.to_string())),
+        Ok((Err(AccountFault::SignInAgain), _)) if !request.is_empty() => {
+            return Err(see_other(&first_step(app, request)));
+        }
+        Ok((Err(fault), _)) => return Err(owner.refuse(&fault.into())),
+        Err(unavailable) => return Err(unavailable_page(app, &unavailable.to_string())),
     };
-    let (site, user) = (app.site(), &person.session.user);
+    let (site, user) = (app.site(), &owner.session.user);
     let start = Some(AuthenticatorSecret::of(&site, &site.names.user(user), &started));
     let hidden = started.hidden.as_str();
     Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: false, problem: None }))
 }
 
-async fn confirm_app(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let hidden = Zeroizing::new(form.get("hidden").unwrap_or_default().to_owned());
     let code = form.get("code").unwrap_or_default().to_owned();
-    let question = NewAuthenticator { session: person.session.clone(), hidden: hidden.clone(), code };
-    let (site, request) = (person.app.site(), form.get("request").unwrap_or_default());
+    let question = ConfirmAuthenticator { session: owner.session.clone(), hidden: hidden.clone(), code };
+    let (site, request) = (owner.app.site(), form.get("request").unwrap_or_default());
     let next = after_factor(&site, request);
-    match person.change(question).await {
+    match owner.change(question).await {
         Ok((codes, cookie)) if codes.is_empty() && request.is_empty() => {
-            Ok(with(go(&format!("{next}?done=app")), cookie))
+            Ok(with_cookies(see_other(&format!("{next}?done=app")), cookie))
         }
         Ok((codes, cookie)) if codes.is_empty() => {
-            let text = &person.app.text;
-            Ok(with(go_on(&person.app, and_signed_out(text, text.second_steps.app_is_on()), next), cookie))
+            let text = &owner.app.text;
+            Ok(with_cookies(
+                continue_to(&owner.app, and_signed_out(text, text.second_steps.app_is_on()), next),
+                cookie,
+            ))
         }
-        Ok((codes, cookie)) => Ok(with(render(&RecoveryCodesPage { site, codes, next }), cookie)),
+        Ok((codes, cookie)) => Ok(with_cookies(render(&RecoveryCodesPage { site, codes, next }), cookie)),
         Err(error) if error.error == "bad_code" => {
-            let problem = Some(person.app.text.authenticator.wrong());
+            let problem = Some(owner.app.text.authenticator.wrong());
             let page = AuthenticatorPage {
                 site,
-                user: &person.session.user,
+                user: &owner.session.user,
                 start: None,
                 hidden: &hidden,
                 request,
@@ -579,7 +600,7 @@ async fn confirm_app(AccountForm(person, form): AccountForm) -> Result<Response,
             };
             Ok((StatusCode::BAD_REQUEST, render(&page)).into_response())
         }
-        Err(error) => Err(person.refuse(&error)),
+        Err(error) => Err(owner.refuse(&error)),
     }
 }
 
@@ -591,32 +612,33 @@ fn after_factor(site: &Site, request: &str) -> String {
     }
 }
 
-/// Makes recovery codes. The first ones turn the second step on; people without an authenticator app then use a passkey for it.
-async fn make_codes(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+/// Generates recovery codes. The first set enables two-factor authentication; a user without an authenticator app
+/// then uses a passkey as the second factor.
+async fn create_recovery_codes(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let request = form.get("request").unwrap_or_default();
-    let question = NewRecoveryCodes { session: person.session.clone() };
-    let (codes, cookie) = person.change(question).await.map_err(|error| match error.status {
-        403 if !request.is_empty() => go(&first_step(&person.app, request)),
-        _ => person.refuse(&error),
+    let question = NewRecoveryCodes { session: owner.session.clone() };
+    let (codes, cookie) = owner.change(question).await.map_err(|error| match error.status {
+        403 if !request.is_empty() => see_other(&first_step(&owner.app, request)),
+        _ => owner.refuse(&error),
     })?;
-    let site = person.app.site();
+    let site = owner.app.site();
     let next = after_factor(&site, request);
-    Ok(with(render(&RecoveryCodesPage { site, codes, next }), cookie))
+    Ok(with_cookies(render(&RecoveryCodesPage { site, codes, next }), cookie))
 }
 
-async fn stop_second_step(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
-    let question = StopSecondFactor { session: person.session.clone() };
-    Ok(person.change_and_show(question, &form, "second-step").await)
+async fn disable_second_factor(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let question = DisableSecondFactor { session: owner.session.clone() };
+    Ok(owner.change_and_show(question, &form, "second-step").await)
 }
 
 /// Options for `navigator.credentials.create()`.
-async fn ask_for_new_passkey(
+async fn passkey_options(
     State(app): State<Arc<App>>,
-    Signed(session): Signed,
+    CallerSession(session): CallerSession,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     shown_user::check_query(query.as_deref(), &session.user)?;
-    let options = app.ask(Actor::User(session.user.clone()), NewPasskey { session }, None).await?.0?;
+    let options = app.ask(Actor::User(session.user.clone()), BeginPasskeyRegistration { session }, None).await?.0?;
     let mut response = axum::Json(options).into_response();
     no_store(response.headers_mut());
     Ok(response)
@@ -624,38 +646,38 @@ async fn ask_for_new_passkey(
 
 /// A passkey that a browser made, and what its owner calls it.
 #[derive(Deserialize)]
-pub(super) struct MadePasskey {
+pub(super) struct PasskeyRegistration {
     pub(super) name: String,
-    pub(super) credential: Answer,
+    pub(super) credential: PublicKeyCredential,
 }
 
 async fn add_passkey(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Signed(session): Signed,
+    CallerSession(session): CallerSession,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
-    Json(MadePasskey { name, credential }): Json<MadePasskey>,
+    Json(PasskeyRegistration { name, credential }): Json<PasskeyRegistration>,
 ) -> Result<Response, ApiError> {
     shown_user::check_query(query.as_deref(), &session.user)?;
-    let person = Person { place: app.place_of(peer.ip(), &headers), app, session };
-    let question = AddPasskey { session: person.session.clone(), name, answer: credential };
-    person.apply(question).await?;
-    let next = format!("{}/ui/account?done=passkey", person.app.site().root);
+    let owner = AccountOwner { place: app.source_of(peer.ip(), &headers), app, session };
+    let question = AddPasskey { session: owner.session.clone(), name, answer: credential };
+    owner.apply(question).await?;
+    let next = format!("{}/ui/account?done=passkey", owner.app.site().root);
     let mut response = axum::Json(json!({ "next": next })).into_response();
     no_store(response.headers_mut());
     Ok(response)
 }
 
-async fn remove_passkey(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn remove_passkey(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let credential = URL_SAFE_NO_PAD.decode(form.get("remove").unwrap_or_default()).unwrap_or_default();
-    let question = RemovePasskey { session: person.session.clone(), credential };
-    Ok(person.change_and_show(question, &form, "passkey-removed").await)
+    let question = RemovePasskey { session: owner.session.clone(), credential };
+    Ok(owner.change_and_show(question, &form, "passkey-removed").await)
 }
 
 /// Removes an account at another provider from the ways in which the person signs in.
-async fn remove_account(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn remove_account(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let account = form.get("remove").unwrap_or_default().to_owned();
-    let question = UntieUpstream { session: person.session.clone(), account };
-    Ok(person.change_and_show(question, &form, "account-removed").await)
+    let question = UnlinkUpstream { session: owner.session.clone(), account };
+    Ok(owner.change_and_show(question, &form, "account-removed").await)
 }

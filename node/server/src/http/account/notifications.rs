@@ -3,8 +3,8 @@
 use symbolon_core::login::CredentialNotice;
 
 use crate::http::Responder;
-use crate::http::pages::mails::{About, Recipient};
-use crate::mail::message::is_address;
+use crate::http::pages::mails::{MailKind, Recipient};
+use crate::mail::message::is_email_address;
 
 /// The most notifications that one user receives in a burst, so that no user can fill the mail queue.
 pub(in crate::http) const BURST: u64 = 10;
@@ -16,14 +16,14 @@ impl Responder {
     pub(crate) async fn keep_notifying_users(self) {
         let app = self.app;
         while let Some(CredentialNotice { user, address, events }) = app.handle.next_notice().await {
-            if !app.mailer.is_there() || !is_address(&address) {
+            if !app.mailer.is_there() || !is_email_address(&address) {
                 continue;
             }
             if !app.notifications.allows(user.clone(), REFILL_MS, app.clock.now().tick) {
                 tracing::warn!(user, "security notification not sent: the user has received too many");
                 continue;
             }
-            let mail = app.compose(Recipient { user, email: address }, "", &About::CredentialsChanged(&events));
+            let mail = app.compose(Recipient { user, email: address }, "", &MailKind::CredentialsChanged(&events));
             app.mailer.notify(mail).await;
         }
     }

@@ -8,28 +8,28 @@ use askama::Template;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_core::admin::Editable;
-use symbolon_core::ask::{Actor, Question};
+use symbolon_core::admin::EditTarget;
 use symbolon_core::login::{
     CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
     RequestEmailChange, SetDisplayName,
 };
+use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::{ProfileSource, View};
 use zeroize::Zeroizing;
 
 use super::form::AccountForm;
-use super::{Instead, Person, shown_moment};
+use super::{AccountOwner, EarlyResponse, time_element};
 use crate::http::ApiError;
-use crate::http::edit_form::{self, Basis, Edit, Snapshot};
-use crate::http::login::people::{go, not_now, render, tell};
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
 use crate::http::login::session::SameOrigin;
-use crate::http::middleware::read::{self, FormFields, Named, soon};
+use crate::http::login::sign_in_pages::{message_page, render, see_other, unavailable_page};
+use crate::http::middleware::read::{self, FormFields, PathParams, brief_wait};
 use crate::http::middleware::routing::{Routes, get, post};
-use crate::http::pages::mails::{About, Recipient};
-use crate::http::pages::{Pages, Site};
-use crate::i18n::{Texts, Words};
-use crate::mail::masked;
-use crate::mail::message::is_address;
+use crate::http::pages::mails::{MailKind, Recipient};
+use crate::http::pages::{PageContext, Site};
+use crate::i18n::{SafeHtml, Texts};
+use crate::mail::mask_address;
+use crate::mail::message::is_email_address;
 
 /// The most confirmation links that one user can request in a burst.
 pub(in crate::http) const CONFIRMATIONS_BURST: u64 = 5;
@@ -48,21 +48,21 @@ pub(super) fn routes() -> Routes {
 /// The values of `templates/account/profile.html`.
 pub(super) struct ProfileSection<'a> {
     pub(super) display_name: String,
-    pub(super) basis: Basis,
+    pub(super) basis: FormBaseline,
     pub(super) is_verified: bool,
     /// Explains which source manages the profile, if the user cannot edit it.
-    pub(super) managed: Option<Words<'a>>,
+    pub(super) managed: Option<SafeHtml<'a>>,
     pub(super) has_mail: bool,
     pub(super) allows_name_change: bool,
     pub(super) allows_email_change: bool,
     /// The label of the email form; `None` if the user can neither change nor verify an address.
-    pub(super) email_action: Option<Words<'a>>,
+    pub(super) email_action: Option<SafeHtml<'a>>,
     /// Describes the address that awaits confirmation.
-    pub(super) pending: Option<Words<'a>>,
+    pub(super) pending: Option<SafeHtml<'a>>,
 }
 
 impl<'a> ProfileSection<'a> {
-    pub(super) fn of(app: &'a Pages, view: &View, user: &str) -> ProfileSection<'a> {
+    pub(super) fn of(app: &'a PageContext, view: &View, user: &str) -> ProfileSection<'a> {
         let (text, profile) = (&app.text.own_profile, view.user(user).map(|user| user.profile));
         let pending = view.pending_email(user, app.now());
         let is_verified = profile.is_some_and(|profile| profile.verified_address().is_some());
@@ -85,7 +85,7 @@ impl<'a> ProfileSection<'a> {
                 ProfileSource::Provider(provider) => text.at_provider(provider.label()),
             }),
             has_mail: app.mailer.is_there(),
-            pending: pending.map(|change| text.pending(&change.address, shown_moment(&app.text, change.expires))),
+            pending: pending.map(|change| text.pending(&change.address, time_element(&app.text, change.expires))),
         }
     }
 }
@@ -106,7 +106,7 @@ struct ConfirmedPage<'a> {
 }
 
 /// The confirmation for the parameter `done` of the account page.
-pub(super) fn done<'a>(text: &'a Texts, what: &str) -> Option<Words<'a>> {
+pub(super) fn confirmation<'a>(text: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
     match what {
         "name" => Some(text.own_profile.name_saved()),
         "email-sent" => Some(text.own_profile.sent()),
@@ -115,13 +115,13 @@ pub(super) fn done<'a>(text: &'a Texts, what: &str) -> Option<Words<'a>> {
     }
 }
 
-impl Person {
+impl AccountOwner {
     fn show_done(&self, done: &str) -> Response {
-        go(&format!("{}/ui/account?done={done}", self.app.site().root))
+        see_other(&format!("{}/ui/account?done={done}", self.app.site().root))
     }
 
     /// Shows the account page with a problem, and with this form open.
-    fn reopen(&self, status: StatusCode, form: &str, problem: Words<'_>) -> Response {
+    fn reopen(&self, status: StatusCode, form: &str, problem: SafeHtml<'_>) -> Response {
         (status, self.page(&format!("open={form}"), Some(problem))).into_response()
     }
 
@@ -141,11 +141,11 @@ async fn set_name(AccountForm(person, sent): AccountForm) -> Response {
     for name in ["name", edit_form::FIELD] {
         form.set(name, sent.get(name));
     }
-    let (object, save) = (Editable::User(user.clone()), |edit| save_name(&person, edit));
+    let (object, save) = (EditTarget::User(user.clone()), |edit| save_name(&person, edit));
     edit_form::submit(&person.app, &form, object, |view| name_snapshot(view, user), save).await
 }
 
-async fn save_name(person: &Person, edit: Arc<Edit>) -> Response {
+async fn save_name(person: &AccountOwner, edit: Arc<Edit>) -> Response {
     let display_name = edit.form.get("name").unwrap_or_default().to_owned();
     let question = SetDisplayName { session: person.session.clone(), name: display_name.clone() };
     match edit.commit(|precondition| person.apply_if(vec![precondition], question)).await {
@@ -159,7 +159,7 @@ async fn save_name(person: &Person, edit: Arc<Edit>) -> Response {
     }
 }
 
-async fn request_change(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+async fn request_change(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
     let (app, user, text) = (&person.app, &person.session.user, &person.app.text.own_profile);
     let address = form.get("email").unwrap_or_default().trim().to_owned();
     // Without a fresh sign-in, the core refuses the request whatever else is wrong with it.
@@ -167,7 +167,7 @@ async fn request_change(AccountForm(person, form): AccountForm) -> Result<Respon
         if !app.mailer.is_there() {
             return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.no_mail()));
         }
-        if !is_address(&address) {
+        if !is_email_address(&address) {
             return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.wrong_address()));
         }
     }
@@ -179,11 +179,11 @@ async fn request_change(AccountForm(person, form): AccountForm) -> Result<Respon
     }
     let requested = person.apply(RequestEmailChange { session: person.session.clone(), address }).await;
     let EmailConfirmation { address, link } = requested.map_err(|error| {
-        app.email_confirmations.give_back(user, refill_ms);
+        app.email_confirmations.refund(user, refill_ms);
         person.refuse_field("email", &error)
     })?;
     let recipient = Recipient { user: user.clone(), email: address };
-    let mail = app.compose(recipient, &app.accepted, &About::ConfirmEmail((&link).into()));
+    let mail = app.compose(recipient, &app.accepted, &MailKind::ConfirmEmail((&link).into()));
     if app.mailer.submit(mail).await.is_err() {
         // The page must not show an address as pending whose link will never arrive.
         drop(person.apply(CancelEmailChange { session: person.session.clone() }).await);
@@ -192,57 +192,57 @@ async fn request_change(AccountForm(person, form): AccountForm) -> Result<Respon
     Ok(person.show_done("email-sent"))
 }
 
-async fn cancel_change(AccountForm(person, _): AccountForm) -> Result<Response, Instead> {
+async fn cancel_change(AccountForm(person, _): AccountForm) -> Result<Response, EarlyResponse> {
     let cancelled = person.apply(CancelEmailChange { session: person.session.clone() }).await;
     cancelled.map(|()| person.show_done("email-cancelled")).map_err(|error| person.refuse(&error))
 }
 
-fn refuse_link(app: &Pages, fault: EmailLinkFault) -> Response {
+fn refuse_link(app: &PageContext, fault: EmailLinkFault) -> Response {
     let (site, text) = (app.site(), &app.text.confirm_email);
     let account = site.at("/ui/account");
     match fault {
-        EmailLinkFault::Invalid => tell(site, StatusCode::GONE, (text.invalid(), text.invalid_lead(account))),
-        EmailLinkFault::Taken => tell(site, StatusCode::CONFLICT, (text.taken(), text.taken_lead(account))),
-        EmailLinkFault::NotReady => not_now(app, &fault.to_string()),
+        EmailLinkFault::Invalid => message_page(site, StatusCode::GONE, (text.invalid(), text.invalid_lead(account))),
+        EmailLinkFault::Taken => message_page(site, StatusCode::CONFLICT, (text.taken(), text.taken_lead(account))),
+        EmailLinkFault::NotReady => unavailable_page(app, &fault.to_string()),
     }
 }
 
-async fn read_link(app: &Pages, actor: Actor, link: &str) -> Result<EmailLink, Instead> {
+async fn read_link(app: &PageContext, actor: Actor, link: &str) -> Result<EmailLink, EarlyResponse> {
     let answer = app.ask(actor, ReadEmailLink { link: link.to_owned().into() }, None).await;
-    let (read, _) = answer.map_err(|unavailable| not_now(app, &unavailable.to_string()))?;
+    let (read, _) = answer.map_err(|unavailable| unavailable_page(app, &unavailable.to_string()))?;
     read.map_err(|fault| refuse_link(app, fault))
 }
 
 /// Only shows the change, because mail scanners open links.
 async fn show_link(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(link): Named,
-) -> Result<Response, Instead> {
+    PathParams(link): PathParams,
+) -> Result<Response, EarlyResponse> {
     let change = read_link(&app, Actor::Anonymous(peer.ip().to_string()), &link).await?;
     Ok(render(&ConfirmPage { site: app.site(), link: &link, change: &change }))
 }
 
 async fn confirm(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
     request: Request,
-) -> Result<Response, Instead> {
+) -> Result<Response, EarlyResponse> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let link = Zeroizing::new(form.get("link").unwrap_or_default().to_owned());
     let actor = Actor::Anonymous(peer.ip().to_string());
     let user = read_link(&app, actor.clone(), &link).await?.user;
-    let answer = app.ask(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(soon())).await;
-    let (confirmed, _) = answer.map_err(|unavailable| not_now(&app, &unavailable.to_string()))?;
+    let answer = app.ask(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(brief_wait())).await;
+    let (confirmed, _) = answer.map_err(|unavailable| unavailable_page(&app, &unavailable.to_string()))?;
     let change = confirmed.map_err(|fault| {
         app.note_refusal(&actor, ConfirmEmailChange::NAME, user.clone(), &fault.to_string());
         refuse_link(&app, fault)
     })?;
-    if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_there() && is_address(email)) {
+    if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_there() && is_email_address(email)) {
         // An unverified address may belong to a stranger.
-        let address = if change.was_verified { change.address.clone() } else { masked(&change.address) };
-        app.mailer.post(app.compose(Recipient { user, email }, &app.accepted, &About::EmailChanged(&address)));
+        let address = if change.was_verified { change.address.clone() } else { mask_address(&change.address) };
+        app.mailer.post(app.compose(Recipient { user, email }, &app.accepted, &MailKind::EmailChanged(&address)));
     }
     Ok(render(&ConfirmedPage { site: app.site(), change: &change }))
 }

@@ -1,9 +1,9 @@
 //! Limits the replicated audit entries that users cause with changes to their own accounts. Only age deletes those.
 
-use symbolon_core::ask::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
-use symbolon_core::login::{CancelEmailChange, RemovePasskey, UntieUpstream};
+use symbolon_core::login::{CancelEmailChange, RemovePasskey, UnlinkUpstream};
+use symbolon_core::request::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
 
-use crate::http::middleware::read::soon;
+use crate::http::middleware::read::brief_wait;
 use crate::http::{ApiError, App};
 
 pub(in crate::http) const BURST: u64 = 200;
@@ -11,7 +11,7 @@ pub(in crate::http) const BURST: u64 = 200;
 const REFILL_MS: u64 = 5 * 60_000;
 
 /// These write only if they remove something whose creation was limited.
-const REMOVALS: [&str; 3] = [CancelEmailChange::NAME, RemovePasskey::NAME, UntieUpstream::NAME];
+const REMOVALS: [&str; 3] = [CancelEmailChange::NAME, RemovePasskey::NAME, UnlinkUpstream::NAME];
 
 impl App {
     /// Makes a change to the user's own account. Fails with 429 above the limit.
@@ -42,11 +42,11 @@ impl App {
         question: Q,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         let (actor, is_routine) = (Actor::User(user.to_owned()), !self.allows_account_change(user));
-        let (answer, receipt) = self.ask_any(actor, Box::new(question), Some(soon()), is_routine).await?;
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), Some(brief_wait()), is_routine).await?;
         if !is_routine && !receipt.changed {
             self.refund_account_change(user);
         }
-        Ok((ask::typed::<Q>(answer), receipt))
+        Ok((request::downcast_answer::<Q>(answer), receipt))
     }
 
     fn allows_account_change(&self, user: &str) -> bool {
@@ -54,6 +54,6 @@ impl App {
     }
 
     fn refund_account_change(&self, user: &str) {
-        self.account_changes.give_back(&user.to_owned(), REFILL_MS * self.nodes());
+        self.account_changes.refund(&user.to_owned(), REFILL_MS * self.nodes());
     }
 }

@@ -1,5 +1,5 @@
-//! Who may use which app: denials, and the explanation of why a person has access or not. The rule of an app is set
-//! with its other fields.
+//! Admin routes that deny a user access to an app, and explain an access decision. An app's access rule is set
+//! together with its other fields.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,32 +8,34 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use symbolon_api::access::AccessVerdict;
-use symbolon_core::admin::{SetDenial, Verdict, Why};
-use symbolon_core::ask::Actor;
-use symbolon_core::login::HasEnded;
+use symbolon_core::admin::{AccessExplanation, ExplainAccess, SetDenial};
+use symbolon_core::login::IsDirectoryAccountInactive;
+use symbolon_core::request::Actor;
 use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
 
 use super::routing::{Need, Routes, action};
-use super::users::meant;
-use super::{Admin, done};
-use crate::http::middleware::read::{Named, Params, Wait};
+use super::users::resolve_user;
+use super::{Admin, apply_change};
+use crate::http::middleware::read::{Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 use crate::recipes::roles::missing_groups;
 
 /// Callers wait this long for the directory, and then get an answer from this node's data.
-const PATIENCE: Duration = Duration::from_secs(1);
+const DIRECTORY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/clients/{id}/access/{user}")
-        .get(why, Need::VIEW, |op| {
-            op.about("Returns whether a user may access an app, and why.").fails(&[404]).returns::<AccessVerdict>(200)
+        .get(explain_access, Need::VIEW, |op| {
+            op.summary("Returns whether a user may access an app, and why.")
+                .errors(&[404])
+                .returns::<AccessVerdict>(200)
         })
         .at("/api/admin/clients/{id}/denied/{user}")
         .put(deny, Need::CHANGE, action("Denies a user access to an app, regardless of the app's access rule."))
         .delete(
-            pardon,
+            remove_denial,
             Need::CHANGE,
             action("Removes a denial, so that the app's access rule applies to the user again."),
         )
@@ -48,8 +50,9 @@ pub(in crate::http) struct EffectiveRule {
     pub(in crate::http) undefined_groups: Vec<String>,
 }
 
-/// The access rule of an app. Of rules that were set at the same time, each has to let a person in.
-/// Then `groups` has the groups that are enough by themselves, and `for_each_of` has all lists, unless `groups` says the same.
+/// The effective access rule of an app. A user must satisfy all rules that were set concurrently. In that case
+/// `groups` contains the groups that suffice on their own, and `for_each_of` contains every list, unless `groups` is
+/// equivalent.
 pub(in crate::http) fn rule_of(view: &View, client: &str) -> EffectiveRule {
     let rules = view.app_rules(client);
     let known: Vec<&AppRule> = rules.iter().copied().flatten().collect();
@@ -70,22 +73,22 @@ pub(in crate::http) fn rule_of(view: &View, client: &str) -> EffectiveRule {
 async fn deny(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((client, user)): Named<(String, String)>,
+    PathParams((client, user)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    set(&app, admin, client, user, true, wait).await
+    set_denial(&app, admin, client, user, true, wait).await
 }
 
-async fn pardon(
+async fn remove_denial(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((client, user)): Named<(String, String)>,
+    PathParams((client, user)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    set(&app, admin, client, user, false, wait).await
+    set_denial(&app, admin, client, user, false, wait).await
 }
 
-async fn set(
+async fn set_denial(
     app: &Arc<App>,
     admin: Admin,
     client: String,
@@ -94,15 +97,15 @@ async fn set(
     wait: Wait,
 ) -> Result<Response, ApiError> {
     let by = admin.0.to_string();
-    done(app, admin, SetDenial { user: meant(app, user), client, denied, by }, &wait.or_soon()).await
+    apply_change(app, admin, SetDenial { user: resolve_user(app, user), client, denied, by }, &wait.or_brief()).await
 }
 
-async fn why(
+async fn explain_access(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((client, user)): Named<(String, String)>,
+    PathParams((client, user)): PathParams<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let verdict = app.ask(admin.0, Why { user, client }, None).await?.0?;
+    let verdict = app.ask(admin.0, ExplainAccess { user, client }, None).await?.0?;
     let mut response = render(&verdict);
     if let Some(groups) =
         missing_groups(&app.handle.view(), &verdict.user, &verdict.client).filter(|_| response.may_use)
@@ -115,14 +118,18 @@ async fn why(
 
 impl App {
     /// Whether the directory has locked the account of a user who has their password there. False if it does not answer soon.
-    pub(in crate::http) async fn has_ended(&self, actor: Actor, user: &str) -> bool {
-        let answer = tokio::time::timeout(PATIENCE, self.ask(actor, HasEnded { user: user.to_owned() }, None)).await;
+    pub(in crate::http) async fn is_locked_in_directory(&self, actor: Actor, user: &str) -> bool {
+        let answer = tokio::time::timeout(
+            DIRECTORY_TIMEOUT,
+            self.ask(actor, IsDirectoryAccountInactive { user: user.to_owned() }, None),
+        )
+        .await;
         matches!(answer, Ok(Ok((true, _))))
     }
 }
 
-fn render(verdict: &Verdict) -> AccessVerdict {
-    let Verdict { user, client, barred, .. } = verdict;
+fn render(verdict: &AccessExplanation) -> AccessVerdict {
+    let AccessExplanation { user, client, barred, .. } = verdict;
     let (groups, by, since) = match barred {
         Some(DenialReason::InNoGroup(groups)) => (Some(groups.iter().cloned().collect()), None, None),
         Some(DenialReason::Denied { by, since }) => (None, Some(by.clone()), Some(since.seconds())),

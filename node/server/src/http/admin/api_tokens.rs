@@ -9,17 +9,17 @@ use hyper::StatusCode;
 use serde_json::json;
 use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
 use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken};
-use symbolon_core::ask::{Actor, Refusal};
 use symbolon_core::login::LoginFault;
+use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
 use super::routing::{Need, Routes, action};
-use super::users::meant;
-use super::{Admin, change, done, not_found, with_receipt};
+use super::users::resolve_user;
+use super::{Admin, apply_change, change, not_found, with_receipt};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -28,27 +28,27 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/tokens")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists API tokens, without their secrets.").paged("tokens", response::<ApiTokenInfo>())
+            op.summary("Lists API tokens, without their secrets.").paged("tokens", response::<ApiTokenInfo>())
         })
         .post(create, Need::ISSUE_TOKENS, |op| {
-            op.about(
+            op.summary(
                 "Creates an API token, which is returned only once. Requires a sign-in within the last 15 minutes.",
             )
             .body::<NewApiToken>(json!({ "name": "monitoring", "role": "read-only" }))
-            .fails(&[404, 409])
+            .errors(&[404, 409])
             .with_receipt(201, response::<CreatedApiToken>())
         })
         .at("/api/admin/tokens/{id}")
         .get(show, Need::VIEW, |op| {
-            op.about("Returns an API token's metadata.").fails(&[404]).returns::<ApiTokenInfo>(200)
+            op.summary("Returns an API token's metadata.").errors(&[404]).returns::<ApiTokenInfo>(200)
         })
         .delete(revoke, Need::CHANGE, action("Revokes an API token."))
         .at("/api/admin/tokens/{id}/owner")
         .put(transfer, Need::ISSUE_TOKENS, |op| {
-            op.about("Transfers an API token. Requires a sign-in within the last 15 minutes.")
+            op.summary("Transfers an API token. Requires a sign-in within the last 15 minutes.")
                 .body::<NewOwner>(json!({ "owner": "ada" }))
-                .fails(&[404])
-                .done()
+                .errors(&[404])
+                .empty_or_receipt()
         })
 }
 
@@ -80,7 +80,7 @@ pub(in crate::http) fn creation(app: &App, body: NewApiToken, creator: Actor) ->
             .map(|name| TokenGrant::parse(name).ok_or_else(wrong_grant))
             .collect::<Result<_, _>>()?,
         lifetime: expires_in.map_or(DEFAULT_TOKEN_LIFETIME, Duration::from_secs),
-        owner: owner.map(|typed| meant(app, typed)),
+        owner: owner.map(|typed| resolve_user(app, typed)),
         creator,
     })
 }
@@ -91,7 +91,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     page.respond("tokens", ids.filter_map(|id| render(&view, id, now)))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
     let token = render(&app.handle.view(), &id, app.now()).ok_or_else(|| not_found("API token", &id))?;
     Ok(to_json(token).into_response())
 }
@@ -103,7 +103,7 @@ async fn create(
     Json(body): Json<NewApiToken>,
 ) -> Result<Response, ApiError> {
     let question = creation(&app, body, admin.0.clone())?;
-    let (created, receipt) = change(&app, admin, question, &wait.or_soon()).await?;
+    let (created, receipt) = change(&app, admin, question, &wait.or_brief()).await?;
     let info = render(&app.handle.view(), &created.id, app.now()).ok_or(LoginFault::NotReady)?;
     let body = CreatedApiToken { token: created.token, info };
     let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
@@ -114,19 +114,19 @@ async fn create(
 async fn revoke(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, RevokeApiToken { id }, &wait.or_soon()).await
+    apply_change(&app, admin, RevokeApiToken { id }, &wait.or_brief()).await
 }
 
 async fn transfer(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
     Json(NewOwner { owner }): Json<NewOwner>,
 ) -> Result<Response, ApiError> {
-    let question = TransferApiToken { id, owner: meant(&app, owner), by: admin.0.clone() };
-    done(&app, admin, question, &wait.or_soon()).await
+    let question = TransferApiToken { id, owner: resolve_user(&app, owner), by: admin.0.clone() };
+    apply_change(&app, admin, question, &wait.or_brief()).await
 }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use symbolon_api::app_passwords::{AppPasswordInfo, AppPasswordList};
-use symbolon_core::ask::Receipt;
 use symbolon_core::login::RevokeAppPasswords;
+use symbolon_core::request::Receipt;
 use symbolon_core::time::Wall;
 
 use super::routing::{Need, Routes, action};
-use super::users::meant;
-use super::{Admin, change, not_found, receipt_alone};
-use crate::http::middleware::read::{Named, Params, Wait};
+use super::users::resolve_user;
+use super::{Admin, change, not_found, receipt_response};
+use crate::http::middleware::read::{Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
@@ -20,10 +20,10 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/users/{user}/app-passwords")
         .get(list, Need::VIEW_USERS, |op| {
-            op.about(
+            op.summary(
                 "Lists a user's app passwords, without their secrets. The help desk can also use this operation.",
             )
-            .fails(&[404])
+            .errors(&[404])
             .returns::<AppPasswordList>(200)
         })
         .delete(
@@ -39,8 +39,8 @@ pub(super) fn routes() -> Routes {
         )
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
-    let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
+async fn list(State(app): State<Arc<App>>, _: Admin, PathParams(user): PathParams) -> Result<Response, ApiError> {
+    let (user, view, now) = (resolve_user(&app, user), app.handle.view(), app.now());
     view.user(&user).ok_or_else(|| not_found("user", &user))?;
     let listed = view.app_passwords(&user).into_iter().map(|(id, password)| AppPasswordInfo {
         id: id.to_owned(),
@@ -56,21 +56,21 @@ async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Resu
 async fn revoke_all(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(user): Named,
+    PathParams(user): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let (question, wait) = (RevokeAppPasswords { user: meant(&app, user), id: None }, wait.or_soon());
-    Ok(receipt_alone(&revoke(&app, admin, question, &wait).await?, &wait, None))
+    let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: None }, wait.or_brief());
+    Ok(receipt_response(&revoke(&app, admin, question, &wait).await?, &wait, None))
 }
 
 async fn revoke_one(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((user, id)): Named<(String, String)>,
+    PathParams((user, id)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let (question, wait) = (RevokeAppPasswords { user: meant(&app, user), id: Some(id) }, wait.or_soon());
-    Ok(receipt_alone(&revoke(&app, admin, question, &wait).await?, &wait, None))
+    let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: Some(id) }, wait.or_brief());
+    Ok(receipt_response(&revoke(&app, admin, question, &wait).await?, &wait, None))
 }
 
 /// Revokes app passwords for an administrator, or for a help desk member if their owner has no role.

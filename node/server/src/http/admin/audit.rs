@@ -9,13 +9,13 @@ use serde_json::Value;
 use symbolon_api::audit::{AuditLog, AuditQuery};
 
 use super::Admin;
+use super::audit_log::MAX_LINES;
+use super::cluster_audit::{self, AuditRequest, MergedAuditLog};
 use super::page::{ListUrl, with_link};
-use super::trail::MAX_LINES;
-use super::trails::{self, TrailRequest, Trails};
 use crate::http::login::attribution::{actor_filter, key_of_alias, name_users};
 use crate::http::middleware::read::Params;
 use crate::http::{ApiError, App};
-use crate::runtime::ports::Past;
+use crate::runtime::ports::AuditSearch;
 
 const DEFAULT_LINES: usize = 100;
 
@@ -66,7 +66,7 @@ pub(super) async fn list(
     let until_ms = query.until.map(|until| until.saturating_mul(1000).saturating_sub(1));
     let (actor, proven) = actor_filter(&app.handle.view(), query.actor.clone());
     let key = query.subject.as_deref().and_then(|typed| key_of_alias(&app.handle.view(), typed));
-    let wanted = TrailRequest {
+    let wanted = AuditRequest {
         since_ms: query.since.unwrap_or(0).saturating_mul(1000),
         until_ms: until_ms.into_iter().chain(cursor.map(|cursor| cursor.at_ms)).min(),
         actor,
@@ -76,7 +76,7 @@ pub(super) async fn list(
         failures: query.failures == Some(true),
         // One more entry shows whether the log continues.
         limit: limit + 1 + cursor.map_or(0, |cursor| cursor.seen),
-        ..TrailRequest::default()
+        ..AuditRequest::default()
     };
     let wanted = wanted.with_users(&app, query.user.as_deref()).await;
     let (mut log, is_cut, searched_since_ms) = read(&app, &query, wanted).await?;
@@ -101,17 +101,17 @@ pub(super) async fn list(
 }
 
 /// Reads the latest matching entries. Also returns whether a limit on the responses of nodes left out older ones,
-/// and [`Trails::searched_since_ms`].
+/// and [`MergedAuditLog::searched_since_ms`].
 async fn read(
     app: &Arc<App>,
     query: &AuditQuery,
-    wanted: TrailRequest,
+    wanted: AuditRequest,
 ) -> Result<(AuditLog<Value>, bool, Option<i64>), ApiError> {
     let Some(nodes) = &query.nodes else {
         let unavailable = |problem: String| ApiError::new(503, "unavailable", problem);
         let mut gaps = app.audit_coverage().await.map_err(unavailable)?.gaps;
         gaps.retain(|gap| gap.overlaps(wanted.since_ms, wanted.until_ms));
-        let lines = app.lines(Past { before: query.before, by_time: false, ..wanted.into() }).await;
+        let lines = app.audit_entries(AuditSearch { before: query.before, by_time: false, ..wanted.into() }).await;
         return Ok((
             AuditLog { lines: lines.map_err(unavailable)?, silent: None, gaps: Some(gaps), next: None },
             false,
@@ -123,12 +123,12 @@ async fn read(
             "before: cannot be combined with `nodes`, because each node numbers its audit log entries separately";
         return Err(ApiError::new(400, "invalid", why));
     }
-    let wanted = TrailRequest { limit: wanted.limit.min(MAX_LINES), ..wanted };
-    let Trails { lines, silent, gaps, searched_since_ms } = match nodes.as_str() {
-        "all" => trails::all(app, wanted).await,
+    let wanted = AuditRequest { limit: wanted.limit.min(MAX_LINES), ..wanted };
+    let MergedAuditLog { lines, silent, gaps, searched_since_ms } = match nodes.as_str() {
+        "all" => cluster_audit::search_all(app, wanted).await,
         name => {
             let none = || ApiError::new(404, "not_found", format!("node {name:?} does not exist"));
-            trails::one(app, name, wanted).await.ok_or_else(none)?
+            cluster_audit::search_one(app, name, wanted).await.ok_or_else(none)?
         }
     };
     let is_cut = lines.len() >= MAX_LINES;

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use symbolon_api::audit::{AuditGap, GapKind};
-use symbolon_core::ask::Actor;
 use symbolon_core::crdt::NodeId;
+use symbolon_core::request::Actor;
 use symbolon_core::state::{StatementKind, View};
 use symbolon_core::wire::audit::AuditEntry;
 
+use super::audit_log::MAX_LINES;
 use super::node_name::name_or_id;
-use super::trail::MAX_LINES;
 use crate::http::App;
-use crate::runtime::ports::{Past, Storage, StoreError};
+use crate::runtime::ports::{AuditSearch, Storage, StoreError};
 
 /// The most gaps that one node reports. The latest are kept.
 const MAX_GAPS: usize = 64;
@@ -51,7 +51,7 @@ impl App {
 
     /// The gaps in this node's log, including the logs that were handed over to it.
     pub(in crate::http) async fn audit_coverage(&self) -> Result<Coverage, String> {
-        let past = Past { markers: true, by_time: true, limit: MAX_LINES, ..Past::default() };
+        let past = AuditSearch { markers: true, by_time: true, limit: MAX_LINES, ..AuditSearch::default() };
         let (extent, markers) =
             self.read_audit_log(move |storage| Ok((storage.audit_extent()?, storage.past(&past)?))).await?;
         let (view, mut coverage) = (self.handle.view(), Coverage::default());
@@ -87,7 +87,7 @@ impl App {
                 Some("lose_database") => GapKind::LostDatabase,
                 _ => GapKind::RestoredDatabase,
             };
-            if (node == own || view.roster.is_out(node)) && coverage.gaps.len() < MAX_GAPS {
+            if (node == own || view.roster.is_removed(node)) && coverage.gaps.len() < MAX_GAPS {
                 let since_ms = line["written_ms"].as_i64().filter(|backup_ms| *backup_ms < at_ms);
                 let until_ms = line["details"]["until_ms"].as_i64().or(Some(at_ms));
                 let found = AuditGap { since_ms, until_ms, ..gap(&view, kind, node) };
@@ -119,7 +119,7 @@ pub(super) fn of_other_nodes(app: &App, is_covered: impl Fn(&NodeId) -> bool) ->
     let removed = removals().map(|statement| statement.subject());
     let nodes: BTreeSet<NodeId> = view.nodes.keys().copied().chain(removed).collect();
     let gaps = nodes.into_iter().filter(|node| !is_covered(node)).map(|node| {
-        let own = removals().filter(|statement| statement.subject() == node && view.roster.is_out(node));
+        let own = removals().filter(|statement| statement.subject() == node && view.roster.is_removed(node));
         let until_ms = own.map(|statement| statement.made.0 as i64).max();
         let kind = if until_ms.is_some() { GapKind::FormerMember } else { GapKind::Unreachable };
         AuditGap { until_ms, ..gap(&view, kind, node) }

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 
 use symbolon_core::state::Sub;
-use symbolon_core::state::name::form;
+use symbolon_core::state::name::normalize_name;
 
-use super::trails::TrailRequest;
+use super::cluster_audit::AuditRequest;
 use crate::http::App;
-use crate::runtime::ports::{Past, SearchedLine};
+use crate::runtime::ports::{AuditSearch, SearchableEntry};
 
 /// The most entries that are read to find the former owners of a name or an address.
 const MAX_RENAMES: usize = 100;
 
-impl TrailRequest {
+impl AuditRequest {
     /// Extends the subject and the actor to the users whom they name, and restricts the search to `user`.
-    pub(in crate::http) async fn with_users(mut self, app: &App, user: Option<&str>) -> TrailRequest {
+    pub(in crate::http) async fn with_users(mut self, app: &App, user: Option<&str>) -> AuditRequest {
         for typed in [self.subject.clone(), self.also.clone()].into_iter().flatten() {
             self.subject_users.extend(recorded_names(app, &typed, &mut self.accounts).await);
         }
@@ -30,20 +30,20 @@ impl TrailRequest {
 }
 
 /// The typed text, and the original name of each user who has had it. Another account may have reused an original name,
-/// so this also adds to [`Past::accounts`].
+/// so this also adds to [`AuditSearch::accounts`].
 async fn recorded_names(app: &App, typed: &str, accounts: &mut Vec<(String, String)>) -> Vec<String> {
-    let alias = form(typed);
+    let alias = normalize_name(typed);
     // The names that match every account, and those that match one.
     let (mut names, mut owners) = (BTreeSet::from([typed.to_owned()]), BTreeSet::new());
     let key = app.handle.view().find_user(typed).map_or_else(|| alias.clone(), |key| key.to_string());
-    match app.handle.view().get::<Sub>(&key).filter(|_| form(&key) != alias) {
+    match app.handle.view().get::<Sub>(&key).filter(|_| normalize_name(&key) != alias) {
         Some(sub) => owners.insert((key, sub.to_string())),
         None => names.insert(key),
     };
     let mut unidentified = Vec::new();
     // The aliases and the profile of a deleted user remain only in the log.
-    for json in read(app, Past { alias: Some(alias.clone()), ..Past::default() }).await {
-        let line = SearchedLine::parse(&json);
+    for json in read(app, AuditSearch { alias: Some(alias.clone()), ..AuditSearch::default() }).await {
+        let line = SearchableEntry::parse(&json);
         for (key, _) in line.renames().filter(|(_, name)| *name == alias) {
             let subs = line.subs_of(key);
             // A peer's receipt has no identifiers, but the entry for the same rename may have them.
@@ -52,8 +52,11 @@ async fn recorded_names(app: &App, typed: &str, accounts: &mut Vec<(String, Stri
         }
     }
     if typed.contains(['@', ' ']) {
-        for json in read(app, Past { subject: Some(typed.to_owned()), also: Some(alias), ..Past::default() }).await {
-            let line = SearchedLine::parse(&json);
+        for json in
+            read(app, AuditSearch { subject: Some(typed.to_owned()), also: Some(alias), ..AuditSearch::default() })
+                .await
+        {
+            let line = SearchableEntry::parse(&json);
             owners.extend(line.deleted_users(typed).into_iter().map(|(key, sub)| (key.to_owned(), sub.to_owned())));
         }
     }
@@ -64,7 +67,7 @@ async fn recorded_names(app: &App, typed: &str, accounts: &mut Vec<(String, Stri
 }
 
 /// If the log is unreadable, the search itself reports that.
-async fn read(app: &App, past: Past) -> Vec<Vec<u8>> {
-    let rows = app.read_audit_log(move |storage| storage.past(&Past { limit: MAX_RENAMES, ..past })).await;
+async fn read(app: &App, past: AuditSearch) -> Vec<Vec<u8>> {
+    let rows = app.read_audit_log(move |storage| storage.past(&AuditSearch { limit: MAX_RENAMES, ..past })).await;
     rows.unwrap_or_default().into_iter().map(|(_, _, json)| json).collect()
 }

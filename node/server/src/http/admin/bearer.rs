@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use symbolon_core::admin::{API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, api_token_id};
-use symbolon_core::ask::{Actor, Question, at_once};
+use symbolon_core::request::{Actor, Question, try_from_view};
 use symbolon_core::state::TokenAccess;
 use zeroize::Zeroizing;
 
@@ -54,7 +54,7 @@ fn token_in(headers: &HeaderMap) -> Option<Zeroizing<String>> {
 async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> Result<TokenAccess, ApiError> {
     let id = api_token_id(&token).unwrap_or_default().to_owned();
     let (question, now) = (AuthenticateApiToken { token }, app.clock.now());
-    let answer = at_once(&question, &app.handle.view(), now, &app.crypto);
+    let answer = try_from_view(&question, &app.handle.view(), now, &app.crypto);
     match answer {
         Some(Ok(access)) => return Ok(access),
         Some(Err(fault @ ApiTokenFault::NotReady)) => return Err(fault.into()),
@@ -71,7 +71,7 @@ async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> R
         None => app.ask_replica(actor.clone(), question, None).await?.0,
     };
     match &answer {
-        Ok(_) | Err(ApiTokenFault::NotReady) => app.token_failures.give_back(&caller, refill_ms),
+        Ok(_) | Err(ApiTokenFault::NotReady) => app.token_failures.refund(&caller, refill_ms),
         Err(fault) => {
             // The ID is recorded only if it is known to be one, and not a part of some other secret.
             let subject = if *fault == ApiTokenFault::Unknown { String::new() } else { id };

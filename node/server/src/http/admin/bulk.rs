@@ -11,10 +11,10 @@ use symbolon_api::bulk::{
     BulkAction, BulkRequest, BulkResult, InvitationSummary, PlannedRow, UpdatePlan, UpdateRow, UpdateRows, UserEdit,
     UserMatches, UserQuery, UserSummary,
 };
-use symbolon_core::admin::{BulkEdit, BulkStep, Editable, Precondition, UserStatus, selected_user};
-use symbolon_core::ask::{Receipt, Refusal, Unavailable};
+use symbolon_core::admin::{BulkEdit, BulkStep, EditTarget, Precondition, UserStatus, selected_user};
 use symbolon_core::login::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery};
-use symbolon_core::state::{Group, InvitationDelivery, Member, Permission, Profile, View};
+use symbolon_core::request::{Receipt, Refusal, Unavailable};
+use symbolon_core::state::{CollectionValue, Group, InvitationDelivery, Permission, Profile, View};
 use symbolon_core::time::Wall;
 use tokio::sync::oneshot;
 
@@ -25,7 +25,7 @@ use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::openapi::response;
-use crate::http::pages::mails::{About, Recipient};
+use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{ApiError, App};
 use crate::mail::message::Message;
 use crate::runtime::task;
@@ -33,33 +33,33 @@ use crate::runtime::task;
 /// How long a request waits for the mail server. A later response is still recorded.
 const MAIL_WAIT: Duration = Duration::from_secs(10);
 
-type Performed = Result<(BulkResult, Receipt), ApiError>;
+type BulkActionResult = Result<(BulkResult, Receipt), ApiError>;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/bulk/users")
         .get(select, Need::VIEW_USERS, |op| {
-            op.about("Examines up to 1000 users, and returns those that match, with the state of their accounts.")
-                .asks(&[
+            op.summary("Examines up to 1000 users, and returns those that match, with the state of their accounts.")
+                .query(&[
                     ("user?", "Examines only the user with this name.", json!("")),
                     ("status?", "A status of `symbolon user list --status`, such as `invited`.", json!("")),
                     ("group?", "A group of which the users are members.", json!("")),
                     ("after?", "The value of `after` in the previous response.", json!("")),
                 ])
-                .fails(&[400, 404])
+                .errors(&[400, 404])
                 .returns::<UserMatches>(200)
         })
         .at("/api/admin/bulk/plan")
         .post(plan_route, Need::CHANGE, |op| {
-            op.about("Compares rows of a file with the existing users, and returns the requests that update them.")
+            op.summary("Compares rows of a file with the existing users, and returns the requests that update them.")
                 .body::<UpdateRows>(json!({ "rows": [{ "name": "ada", "groups": ["staff"] }] }))
                 .returns::<UpdatePlan>(200)
         })
         .at("/api/admin/bulk/apply")
         .post(apply, Need::CHANGE, |op| {
-            op.about("Invites or changes one user as part of a bulk action. Repeating the request is safe.")
+            op.summary("Invites or changes one user as part of a bulk action. Repeating the request is safe.")
                 .body::<BulkRequest>(json!({ "username": "ada", "sub": "…", "action": { "invite": {} } }))
-                .fails(&[404, 412])
+                .errors(&[404, 412])
                 .with_receipt(200, response::<BulkResult>())
         })
 }
@@ -183,14 +183,19 @@ async fn apply(
 }
 
 /// Applies the action to one user. It waits for the reachable peers, because one of them may receive a repetition.
-pub(in crate::http) async fn perform(app: &Arc<App>, admin: Admin, request: &BulkRequest, wait: Wait) -> Performed {
+pub(in crate::http) async fn perform(
+    app: &Arc<App>,
+    admin: Admin,
+    request: &BulkRequest,
+    wait: Wait,
+) -> BulkActionResult {
     let replaces = match &request.action {
-        BulkAction::Edit(differences) => return edit(app, admin, request, differences, &wait.or_soon()).await,
+        BulkAction::Edit(differences) => return edit(app, admin, request, differences, &wait.or_brief()).await,
         BulkAction::Invite { replaces } => replaces.map(Wall),
     };
     // If the caller disconnects, a recorded invitation must still be sent.
     let (app, request, (sender, result)) = (app.clone(), request.clone(), oneshot::channel());
-    task::spawn(async move { drop(sender.send(invite(app, admin, request, replaces, wait.or_soon()).await)) });
+    task::spawn(async move { drop(sender.send(invite(app, admin, request, replaces, wait.or_brief()).await)) });
     result.await.map_err(|_| Unavailable::Busy)?
 }
 
@@ -201,15 +206,21 @@ pub(in crate::http) fn edit_of(view: &View, edit: &UserEdit) -> BulkEdit {
     BulkEdit { profile, before, add_groups: keys(add_groups), remove_groups: keys(remove_groups), disabled }
 }
 
-async fn edit(app: &App, admin: Admin, request: &BulkRequest, differences: &UserEdit, wait: &Wait) -> Performed {
-    let (name, user) = (&request.username, Editable::User(request.username.clone()));
+async fn edit(
+    app: &App,
+    admin: Admin,
+    request: &BulkRequest,
+    differences: &UserEdit,
+    wait: &Wait,
+) -> BulkActionResult {
+    let (name, user) = (&request.username, EditTarget::User(request.username.clone()));
     let (edit, before) = (edit_of(&app.handle.view(), differences), user.revision(&app.handle.view()));
     let mut receipt = Receipt { concern_met: true, ..Receipt::default() };
     for step in edit.steps(name) {
         let view = Arc::clone(&app.handle.view());
         edit.check(&view, name, &request.sub)?;
-        let admin = admin.clone().provided(Precondition::unchanged(user.clone(), &view));
-        let admin = admin.provided(Precondition::unchanged(Editable::RoleGroups, &view));
+        let admin = admin.clone().with_precondition(Precondition::unchanged(user.clone(), &view));
+        let admin = admin.with_precondition(Precondition::unchanged(EditTarget::RoleGroups, &view));
         let ((), latest) = match step {
             BulkStep::Status(question) => change(app, admin, question, wait).await?,
             BulkStep::Membership(question) => change(app, admin, question, wait).await?,
@@ -230,13 +241,19 @@ async fn edit(app: &App, admin: Admin, request: &BulkRequest, differences: &User
     Ok((result, receipt))
 }
 
-async fn invite(app: Arc<App>, admin: Admin, request: BulkRequest, replaces: Option<Wall>, wait: Wait) -> Performed {
+async fn invite(
+    app: Arc<App>,
+    admin: Admin,
+    request: BulkRequest,
+    replaces: Option<Wall>,
+    wait: Wait,
+) -> BulkActionResult {
     let (view, user) = (Arc::clone(&app.handle.view()), request.username);
     selected_user(&view, &user, &request.sub)?;
     let address = app.address_for_links(&user);
     let question = InviteOnce { user: user.clone(), maker: admin.0.clone(), address: address.clone(), replaces };
-    let unchanged = Precondition::unchanged(Editable::User(user.clone()), &view);
-    let (outcome, receipt) = change(&app, admin.clone().provided(unchanged), question, &wait).await?;
+    let unchanged = Precondition::unchanged(EditTarget::User(user.clone()), &view);
+    let (outcome, receipt) = change(&app, admin.clone().with_precondition(unchanged), question, &wait).await?;
     let result = match (outcome, address) {
         (InvitationOutcome::Disabled, _) => BulkResult::new("skipped", "disabled users are not invited"),
         (InvitationOutcome::AlreadySetUp, _) => BulkResult::new("skipped", "the user is already set up"),
@@ -248,7 +265,8 @@ async fn invite(app: Arc<App>, admin: Admin, request: BulkRequest, replaces: Opt
             BulkResult { link: Some(link.address), ..BulkResult::new("link", "") }
         }
         (InvitationOutcome::Created(link, created), Some(email)) => {
-            let mail = app.compose(Recipient { user: user.clone(), email }, "", &About::Invitation((&link).into()));
+            let mail =
+                app.compose(Recipient { user: user.clone(), email }, "", &MailKind::Invitation((&link).into()));
             let (record, (sender, result)) = (RecordDelivery { user, created, problem: None }, oneshot::channel());
             task::spawn(async move { drop(sender.send(deliver(&app, admin, mail, record).await)) });
             tokio::time::timeout(MAIL_WAIT, result).await.ok().and_then(Result::ok).unwrap_or_else(unconfirmed)
@@ -274,7 +292,7 @@ async fn deliver(app: &App, admin: Admin, mail: Message, mut record: RecordDeliv
             BulkResult::new(outcome, record.problem.insert(unsent.problem))
         }
     };
-    if let Err(error) = change(app, admin, record, &Wait::default().or_soon()).await {
+    if let Err(error) = change(app, admin, record, &Wait::default().or_brief()).await {
         tracing::warn!(error = error.message, "could not record the outcome of an invitation email");
     }
     result

@@ -1,4 +1,4 @@
-//! Clients: create, read, change, delete, new secret. Profiles have the names of RFC 7591.
+//! Admin routes that create, read, update and delete clients, and rotate their secrets. Field names follow RFC 7591.
 
 use std::sync::Arc;
 
@@ -10,21 +10,22 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use symbolon_api::clients::{AppConnection, ClientResponse, ClientSecret, CreatedClient};
 use symbolon_core::admin::{
-    CreateGiven, Created, DeleteClient, EditClient, Editable, Given, RotateSecret, new_client,
+    ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, EditTarget, NewClientCredentials, RotateSecret,
+    new_client,
 };
-use symbolon_core::ask::Refusal;
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{Client, Scope, SecondFactor, View};
 
 use super::access::{EffectiveRule, rule_of};
-use super::conditional::tagged;
+use super::conditional::with_etag;
 use super::page::Page;
 use super::read_only::{self, ReadOnly};
 use super::routing::{Need, Routes};
-use super::{Admin, change, done, not_found, with_receipt, with_warning};
+use super::{Admin, apply_change, change, not_found, with_receipt, with_warning};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
-use crate::http::openapi::{a, all, response};
+use crate::http::openapi::{all_of, response, schema_ref};
 use crate::http::{ApiError, App, apps};
 
 /// Standard scopes, which no administrator has to define.
@@ -47,33 +48,35 @@ pub(super) fn routes() -> Routes {
     let example = || json!({ "client_name": "notes", "redirect_uris": ["https://notes.example.org/back"] });
     Routes::new()
         .at("/api/admin/clients")
-        .get(list, Need::VIEW, |op| op.about("Lists clients.").paged("clients", a("Client")))
+        .get(list, Need::VIEW, |op| op.summary("Lists clients.").paged("clients", schema_ref("Client")))
         .post(create, Need::CHANGE, move |op| {
-            op.about("Creates a client, optionally with a given ID and secret. The secret is returned only once.")
-                .waits()
-                .json(a("NewClient"), example())
-                .fails(&[409])
-                .gives(201, all(&[a("Client"), a("Receipt"), response::<CreatedClient>()]))
+            op.summary("Creates a client, optionally with a given ID and secret. The secret is returned only once.")
+                .with_write_concern()
+                .json(schema_ref("NewClient"), example())
+                .errors(&[409])
+                .responds(201, all_of(&[schema_ref("Client"), schema_ref("Receipt"), response::<CreatedClient>()]))
         })
         .at("/api/admin/clients/{id}")
-        .get(show, Need::VIEW, |op| op.about("Returns the client.").fails(&[404]).gives(200, a("Client")))
-        .put_and_patch(edit, Need::CHANGE, move |op| {
-            op.about("Updates the specified fields. A `null` value removes a field.")
-                .json(a("ClientProfile"), example())
-                .fails(&[404])
-                .with_receipt(200, a("Client"))
+        .get(show, Need::VIEW, |op| {
+            op.summary("Returns the client.").errors(&[404]).responds(200, schema_ref("Client"))
         })
-        .delete(delete, Need::CHANGE, |op| op.about("Deletes the client.").fails(&[404, 409]).done())
+        .put_and_patch(edit, Need::CHANGE, move |op| {
+            op.summary("Updates the specified fields. A `null` value removes a field.")
+                .json(schema_ref("ClientProfile"), example())
+                .errors(&[404])
+                .with_receipt(200, schema_ref("Client"))
+        })
+        .delete(delete, Need::CHANGE, |op| op.summary("Deletes the client.").errors(&[404, 409]).empty_or_receipt())
         .at("/api/admin/clients/{id}/secret")
         .post(rotate, Need::CHANGE, |op| {
-            op.about("Rotates the client secret. The previous secret remains valid for one hour.")
-                .fails(&[404])
+            op.summary("Rotates the client secret. The previous secret remains valid for one hour.")
+                .errors(&[404])
                 .with_receipt(200, response::<ClientSecret>())
         })
         .at("/api/admin/clients/{id}/connection")
         .get(connection, Need::VIEW, |op| {
-            op.about("Returns the details of the cluster that an app's settings contain.")
-                .fails(&[404])
+            op.summary("Returns the details of the cluster that an app's settings contain.")
+                .errors(&[404])
                 .returns::<AppConnection>(200)
         })
 }
@@ -118,13 +121,13 @@ fn render_one(view: &View, id: &str) -> Option<ClientResponse> {
     Some(ClientResponse { denied: view.denied_at(id).into_iter().map(str::to_owned).collect(), ..client })
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let client = render_one(&view, &id).ok_or_else(|| not_found("client", &id))?;
-    Ok(tagged(&view, &Editable::App(id), client))
+    Ok(with_etag(&view, &EditTarget::App(id), client))
 }
 
-async fn connection(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+async fn connection(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let client = view.get::<Client>(&id).ok_or_else(|| not_found("client", &id))?;
     Ok(to_json(apps::connection(&app, &view, &id, client)).into_response())
@@ -137,9 +140,10 @@ async fn create(
     Json(mut profile): Json<Value>,
 ) -> Result<Response, ApiError> {
     profile.as_object_mut().map_or(Ok(()), |profile| super::saml::import_metadata(profile, None))?;
-    let given = Given::take(&mut profile).map_err(Refusal::from)?;
+    let given = ClientOptions::take(&mut profile).map_err(Refusal::from)?;
     let client = new_client(&profile).map_err(Refusal::from)?;
-    let (Created { id, secret }, receipt) = change(&app, admin, CreateGiven(client.clone(), given), &wait).await?;
+    let (NewClientCredentials { id, secret }, receipt) =
+        change(&app, admin, CreateClientWithOptions(client.clone(), given), &wait).await?;
     // The core normalizes some fields. The app is missing only if another request has just deleted it.
     let (view, sent) = (app.handle.view(), Client { created: app.now(), ..client });
     let body = CreatedClient { client: render(&view, &id, view.get(&id).unwrap_or(&sent)), client_secret: secret };
@@ -157,7 +161,7 @@ async fn create(
 async fn edit(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
     Json(mut profile): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
@@ -191,19 +195,19 @@ fn take_unchanged(view: &View, id: &str, update: &mut Map<String, Value>) -> Res
 async fn delete(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, DeleteClient { id }, &wait).await
+    apply_change(&app, admin, DeleteClient { id }, &wait).await
 }
 
 async fn rotate(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let (Created { id, secret }, receipt) = change(&app, admin, RotateSecret { id }, &wait).await?;
+    let (NewClientCredentials { id, secret }, receipt) = change(&app, admin, RotateSecret { id }, &wait).await?;
     let mut response = with_receipt(ClientSecret { client_id: id, client_secret: secret }, &receipt);
     no_store(response.headers_mut());
     Ok(response)

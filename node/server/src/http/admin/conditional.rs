@@ -7,8 +7,8 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use hyper::http::request::Parts;
 use serde::Serialize;
-use symbolon_core::admin::{Editable, Precondition, PreconditionFailed};
-use symbolon_core::state::{Kind, View};
+use symbolon_core::admin::{EditTarget, Precondition, PreconditionFailed};
+use symbolon_core::state::{CollectionInfo, View};
 
 use super::{Admin, names, settings, users};
 use crate::http::middleware::reply::to_json;
@@ -29,25 +29,27 @@ pub(in crate::http) fn conflict() -> ApiError {
 }
 
 /// Responds with an object and its `ETag`. `body` must have been read from `view`.
-pub(super) fn tagged(view: &View, object: &Editable, body: impl Serialize) -> Response {
+pub(super) fn with_etag(view: &View, object: &EditTarget, body: impl Serialize) -> Response {
     (object.revision(view).map(|revision| [(ETAG, format!("\"{revision}\""))]), to_json(body)).into_response()
 }
 
 /// Finds an object by the first path parameter.
-type Lookup = Box<dyn Fn(&App, &str) -> Option<Editable>>;
+type Lookup = Box<dyn Fn(&App, &str) -> Option<EditTarget>>;
 
 /// The lookup for the object at or above a route's path.
 fn lookup(route: &str) -> Option<Lookup> {
     let lookup: Lookup = match route.strip_prefix("/api/admin/")?.split('/').next()? {
-        "role-groups" => Box::new(|_: &App, _: &str| Some(Editable::RoleGroups)),
+        "role-groups" => Box::new(|_: &App, _: &str| Some(EditTarget::RoleGroups)),
         _ if !route.contains('{') => return None,
-        "clients" => Box::new(|_: &App, id: &str| Some(Editable::App(id.to_owned()))),
-        "users" => Box::new(|app: &App, name: &str| Some(Editable::User(users::meant(app, name.to_owned())))),
-        "groups" => Box::new(|app: &App, name: &str| Some(Editable::Group(names::group_key(app, name)))),
+        "clients" => Box::new(|_: &App, id: &str| Some(EditTarget::App(id.to_owned()))),
+        "users" => {
+            Box::new(|app: &App, name: &str| Some(EditTarget::User(users::resolve_user(app, name.to_owned()))))
+        }
+        "groups" => Box::new(|app: &App, name: &str| Some(EditTarget::Group(names::group_key(app, name)))),
         "settings" => Box::new(|_: &App, name: &str| settings::object(name).ok()),
         other => {
-            let (kind, _) = Kind::plain().find(|(kind, _)| kind.name == other)?;
-            Box::new(move |_: &App, id: &str| Some(Editable::Plain(kind, id.to_owned())))
+            let (kind, _) = CollectionInfo::plain().find(|(kind, _)| kind.name == other)?;
+            Box::new(move |_: &App, id: &str| Some(EditTarget::Plain(kind, id.to_owned())))
         }
     };
     Some(lookup)
@@ -89,7 +91,7 @@ fn check(preconditions: &[Precondition], view: &View) -> Result<(), Precondition
 
 impl Admin {
     /// Adds a precondition to the caller's changes.
-    pub(in crate::http) fn provided(mut self, precondition: Precondition) -> Admin {
+    pub(in crate::http) fn with_precondition(mut self, precondition: Precondition) -> Admin {
         self.2.push(precondition);
         self
     }
@@ -99,13 +101,13 @@ impl Admin {
 pub(super) async fn atomically<T, F: Future<Output = Result<T, ApiError>>>(
     app: &App,
     admin: Admin,
-    object: Editable,
+    object: EditTarget,
     change: impl Fn(Admin, Arc<View>) -> F,
 ) -> Result<T, ApiError> {
     for _ in 0..MAX_ATTEMPTS {
         let view = Arc::clone(&app.handle.view());
         check(&admin.2, &view)?;
-        match change(admin.clone().provided(Precondition::unchanged(object.clone(), &view)), view).await {
+        match change(admin.clone().with_precondition(Precondition::unchanged(object.clone(), &view)), view).await {
             // Revisions exclude secrets. `SaveSettings` reports a changed secret as a conflict.
             Err(error) if error.status == 412 || error.error == "conflict" => {}
             result => return result,

@@ -12,10 +12,10 @@ use symbolon_api::configuration::{
 };
 use symbolon_core::admin::SectionUpdate;
 use symbolon_core::admin::apply::{
-    self, ApplySteps, MAX_OBJECTS, Object, Plan, Problem, ReleaseObjects, Released, Run, Step,
+    self, ApplySteps, MAX_OBJECTS, Object, Plan, Problem, ReleaseObjects, ReleaseSelection, Run, Step,
 };
-use symbolon_core::ask::{Actor, Context, Known, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
+use symbolon_core::request::{Actor, Context, Refusal, Unavailable, WorkResults};
 use symbolon_core::state::{ObjectKind, SectionName, View};
 
 use super::routing::{Need, Routes, SETTINGS_NOT_RECENT};
@@ -23,7 +23,7 @@ use super::{Admin, change, current_view, with_receipt};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::read::{self, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::openapi::{a, response};
+use crate::http::openapi::{response, schema_ref};
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode, fields};
 
@@ -36,27 +36,27 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/configuration")
         .get(export, Need::VIEW, |op| {
-            op.about("Exports users, groups, scopes, apps and settings, without secrets.")
-                .asks(&[("no_users?", "Whether to leave out all users.", json!(true))])
+            op.summary("Exports users, groups, scopes, apps and settings, without secrets.")
+                .query(&[("no_users?", "Whether to leave out all users.", json!(true))])
                 .returns::<ConfigurationExport>(200)
         })
         .at("/api/admin/configuration/plan")
         .post(plan, Need::VIEW, move |op| {
-            op.about("Lists the steps that would apply a configuration, without making them.")
+            op.summary("Lists the steps that would apply a configuration, without making them.")
                 .body::<PlanBody>(json!({ "name": "main", "objects": [example()] }))
                 .returns::<ConfigurationPlan>(200)
         })
         .at("/api/admin/configuration/apply")
         .post(apply_steps, Need::CHANGE, move |op| {
-            op.about("Applies consecutive steps of a plan in one write.")
-                .waits()
+            op.summary("Applies consecutive steps of a plan in one write.")
+                .with_write_concern()
                 .body::<ApplyBody>(json!({ "name": "main", "steps": [step()] }))
-                .fails(&[404, 409])
-                .gives(200, a("Receipt"))
+                .errors(&[404, 409])
+                .responds(200, schema_ref("Receipt"))
         })
         .at("/api/admin/configuration/release")
         .post(release, Need::CHANGE, |op| {
-            op.about("Releases one object, or all, from a configuration.")
+            op.summary("Releases one object, or all, from a configuration.")
                 .body::<ReleaseBody>(json!({ "name": "main", "object": { "kind": "group", "name": "staff" } }))
                 .with_receipt(200, response::<ReleasedObjects>())
         })
@@ -100,12 +100,12 @@ async fn plan(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Re
     let (view, now, crypto, run) =
         (current_view(&app)?, app.clock.now(), app.crypto.clone(), run(name, options, &admin));
     let compute = move || {
-        let objects = objects.into_iter().map(|object| checked(&view, &run.actor, object));
+        let objects = objects.into_iter().map(|object| validate_object(&view, &run.actor, object));
         let objects = objects.collect::<Result<Vec<_>, _>>()?;
         if objects.iter().any(|object| object.fields.is_none()) {
             return Err(Refusal::invalid("fields", "every object in a plan request must have this field"));
         }
-        let on = Context { state: &view, known: &Known::default(), now, crypto: &crypto };
+        let on = Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto };
         Ok(to_json(render(apply::plan(&on, &run, &objects)?)).into_response())
     };
     Ok(app.blocking_pool.compute(compute).await.ok_or(Unavailable::Busy)??)
@@ -125,9 +125,9 @@ async fn apply_steps(
     let (view, run) = (current_view(&app)?, run(name, options, &admin));
     // The core refuses a longer batch.
     let steps = steps.into_iter().take(apply::MAX_BATCH_STEPS + 1);
-    let steps = steps.map(|step| Ok((checked(&view, &run.actor, step.object)?, step.digest)));
+    let steps = steps.map(|step| Ok((validate_object(&view, &run.actor, step.object)?, step.digest)));
     let steps = steps.collect::<Result<_, Refusal>>()?;
-    match change(&app, admin, ApplySteps { run, steps }, &wait.or_soon()).await {
+    match change(&app, admin, ApplySteps { run, steps }, &wait.or_brief()).await {
         Ok(((), receipt)) => Ok(with_receipt((), &receipt)),
         Err(error) if error.message.split(':').next() == Some(ApplySteps::OUTDATED) => {
             Err(ApiError::new(409, "conflict", error.message))
@@ -149,7 +149,7 @@ async fn release(
     if question.select(&view).objects.iter().any(|(kind, _)| *kind == ObjectKind::Settings) {
         admin.require_recent(&app, &path, SETTINGS_NOT_RECENT)?;
     }
-    let (Released { objects, has_more }, receipt) = change(&app, admin, question, &wait.or_soon()).await?;
+    let (ReleaseSelection { objects, has_more }, receipt) = change(&app, admin, question, &wait.or_brief()).await?;
     let released = objects.into_iter().map(|(kind, name)| ObjectName { kind: kind.name().into(), name }).collect();
     Ok(with_receipt(ReleasedObjects { released, has_more }, &receipt))
 }
@@ -164,7 +164,7 @@ fn run(configuration: String, options: RunOptions, admin: &Admin) -> Run {
 }
 
 /// Converts an object, and makes the checks that the core cannot make.
-fn checked(view: &View, actor: &Actor, sent: ConfigurationObject) -> Result<Object, Refusal> {
+fn validate_object(view: &View, actor: &Actor, sent: ConfigurationObject) -> Result<Object, Refusal> {
     let kind = parse_kind(&sent.kind)?;
     let mut object = Object { secrets: sent.secrets, ..Object::new(kind, &sent.name, sent.fields) };
     if kind == ObjectKind::Settings {

@@ -7,8 +7,8 @@ use axum::extract::State;
 use hyper::Uri;
 use serde_json::{Value, json};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
-use symbolon_core::ask::Unavailable;
 use symbolon_core::login::LoginFault;
+use symbolon_core::request::Unavailable;
 use symbolon_core::state::Permission;
 use tokio::sync::oneshot;
 
@@ -24,11 +24,11 @@ const WAIT: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
     Routes::new().at("/api/admin/directory/recheck").post(recheck, Need::CHANGE, |op| {
-        op.about(
+        op.summary(
             "Signs out users whose directory account is locked or removed, and updates the groups of the others.",
         )
         .body::<RecheckBody>(json!({ "accept_missing": 0 }))
-        .fails(&[404])
+        .errors(&[404])
         .returns::<RecheckResult>(200)
     })
 }

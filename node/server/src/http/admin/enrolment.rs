@@ -9,27 +9,31 @@ use symbolon_api::users::PasswordLink;
 use symbolon_core::login::{LoginFault, MakeEnrolmentLink};
 
 use super::routing::{Need, Routes};
-use super::users::meant;
-use super::{Admin, MadeLink, change};
+use super::users::resolve_user;
+use super::{Admin, IssuedLink, change};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Named, Wait};
+use crate::http::middleware::read::{PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new().at("/api/admin/users/{name}/enrollment-link").post(create, Need::CHANGE, |op| {
-        op.about(
+        op.summary(
             "Creates a single-use link, valid for one day, that lets a user set up the second factor that a \
                  policy requires. The user still has to sign in.",
         )
-        .fails(&[404])
+        .errors(&[404])
         .returns::<PasswordLink>(201)
     })
 }
 
-async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -> Result<Response, ApiError> {
-    let username = meant(&app, name);
-    let MadeLink { address, expires, mailed_to } = enrolment_link_for(&app, admin, &username).await?;
+async fn create(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+) -> Result<Response, ApiError> {
+    let username = resolve_user(&app, name);
+    let IssuedLink { address, expires, mailed_to } = enrolment_link_for(&app, admin, &username).await?;
     let link = PasswordLink { username, link: address, expires: expires.seconds(), mailed_to };
     let mut response = (StatusCode::CREATED, to_json(link)).into_response();
     no_store(response.headers_mut());
@@ -37,9 +41,9 @@ async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -
 }
 
 /// Makes an enrolment link. It is never emailed, because access to the mailbox already allows a password reset.
-pub(in crate::http) async fn enrolment_link_for(app: &App, admin: Admin, user: &str) -> Result<MadeLink, ApiError> {
+pub(in crate::http) async fn enrolment_link_for(app: &App, admin: Admin, user: &str) -> Result<IssuedLink, ApiError> {
     let question = MakeEnrolmentLink { user: user.to_owned(), maker: admin.0.clone() };
     let (link, _) = change(app, admin, question, &Wait::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
-    Ok(MadeLink { address: Some(link.address), expires: link.expires, mailed_to: None })
+    Ok(IssuedLink { address: Some(link.address), expires: link.expires, mailed_to: None })
 }

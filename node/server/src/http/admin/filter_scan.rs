@@ -2,30 +2,30 @@
 
 use serde_json::Value;
 
-use super::trail::MAX_LINES;
-use super::trails::{TrailRequest, is_cut};
+use super::audit_log::MAX_LINES;
+use super::cluster_audit::{AuditRequest, is_truncated};
 
 /// A search in progress, from the latest entry backwards.
 pub(super) struct FilterScan {
     /// The request for the next page.
-    pub(super) request: TrailRequest,
+    pub(super) request: AuditRequest,
     /// The matches so far, the latest first.
     pub(super) found: Vec<Value>,
-    wanted: TrailRequest,
+    wanted: AuditRequest,
     /// The ID of the oldest entry that was examined.
     last_id: i64,
 }
 
 impl FilterScan {
-    pub(super) fn new(wanted: &TrailRequest) -> FilterScan {
-        let request = TrailRequest { failures: false, limit: MAX_LINES, ..wanted.clone() };
+    pub(super) fn new(wanted: &AuditRequest) -> FilterScan {
+        let request = AuditRequest { failures: false, limit: MAX_LINES, ..wanted.clone() };
         FilterScan { request, found: Vec::new(), wanted: wanted.clone(), last_id: i64::MAX }
     }
 
     /// Examines the response to [`FilterScan::request`]. Returns `None` if the search is complete, and otherwise the
     /// time since which all entries have been examined.
     pub(super) fn examine(&mut self, page: Vec<Value>) -> Option<i64> {
-        let is_last = page.len() < MAX_LINES && !is_cut(&page, MAX_LINES);
+        let is_last = page.len() < MAX_LINES && !is_truncated(&page, MAX_LINES);
         let (oldest_ms, former_id) = (page.last().and_then(|line| line["at_ms"].as_i64()), self.last_id);
         // Pages overlap, because a request can only name a time.
         for line in page {
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     /// The page that an older node returns from a log of 3,500 entries, in which every 400th is a failure.
-    fn page(request: &TrailRequest, entries_per_ms: i64) -> Vec<Value> {
+    fn page(request: &AuditRequest, entries_per_ms: i64) -> Vec<Value> {
         let line =
             |id: i64| json!({ "id": id, "at_ms": id / entries_per_ms, "refused": (id % 400 == 0).then_some("x") });
         let ids = (1..=3500).rev().filter(|id| request.until_ms.is_none_or(|until| id / entries_per_ms <= until));
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn scan_finds_each_failure_once_and_reports_how_far_it_has_read() {
         for (entries_per_ms, limit) in [(1, 100), (7, 100), (500, 100), (7, 5), (7, 1)] {
-            let mut scan = FilterScan::new(&TrailRequest { failures: true, limit, ..TrailRequest::default() });
+            let mut scan = FilterScan::new(&AuditRequest { failures: true, limit, ..AuditRequest::default() });
             let failures = (1..=8).rev().map(|number| number * 400);
             while let Some(since_ms) = scan.examine(page(&scan.request, entries_per_ms)) {
                 let mut examined = failures.clone().filter(|id| id / entries_per_ms >= since_ms);
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn scan_ends_if_more_than_a_page_of_entries_share_a_timestamp() {
-        let mut scan = FilterScan::new(&TrailRequest { failures: true, limit: 100, ..TrailRequest::default() });
+        let mut scan = FilterScan::new(&AuditRequest { failures: true, limit: 100, ..AuditRequest::default() });
         assert!((0..10).any(|_| scan.examine(page(&scan.request, 2000)).is_none()));
     }
 }

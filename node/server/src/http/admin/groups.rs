@@ -7,18 +7,18 @@ use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
-use symbolon_core::admin::{AddGroup, DeleteGroup, EditGroup, Editable, SetRoleGroups};
-use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View};
+use symbolon_core::admin::{AddGroup, DeleteGroup, EditGroup, EditTarget, SetRoleGroups};
+use symbolon_core::state::{Client, CollectionValue as _, Group, Namespace, Profile, View};
 
-use super::conditional::tagged;
+use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
 use super::routing::{Need, Routes};
-use super::{Admin, change, done, not_found, receipt_alone, users, with_receipt};
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use super::{Admin, apply_change, change, not_found, receipt_response, users, with_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::fields_of;
-use crate::http::openapi::a;
+use crate::http::openapi::schema_ref;
 use crate::http::{ApiError, App};
 
 /// `symbolon group show --json` adds `members` to the response.
@@ -36,28 +36,30 @@ const READ_ONLY: ReadOnly = ReadOnly {
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/groups")
-        .get(list, Need::VIEW, |op| op.about("Lists groups.").paged("groups", a("Group")))
+        .get(list, Need::VIEW, |op| op.summary("Lists groups.").paged("groups", schema_ref("Group")))
         .at("/api/admin/groups/{name}")
-        .get(show, Need::VIEW, |op| op.about("Returns the group.").fails(&[404]).gives(200, a("Group")))
-        .put_and_patch(edit, Need::CHANGE, |op| {
-            op.about("Creates the group, or updates the specified fields. A `null` value removes a field.")
-                .json(a("GroupProfile"), json!({ "claims": { "role": ["writer"] } }))
-                .with_receipt(200, a("Group"))
+        .get(show, Need::VIEW, |op| {
+            op.summary("Returns the group.").errors(&[404]).responds(200, schema_ref("Group"))
         })
-        .delete(delete, Need::CHANGE, |op| op.about("Deletes the group.").fails(&[404, 409]).done())
+        .put_and_patch(edit, Need::CHANGE, |op| {
+            op.summary("Creates the group, or updates the specified fields. A `null` value removes a field.")
+                .json(schema_ref("GroupProfile"), json!({ "claims": { "role": ["writer"] } }))
+                .with_receipt(200, schema_ref("Group"))
+        })
+        .delete(delete, Need::CHANGE, |op| op.summary("Deletes the group.").errors(&[404, 409]).empty_or_receipt())
         .at("/api/admin/groups/{name}/members")
         .get(list_members, Need::VIEW, |op| {
-            op.about("Lists the users who belong to a group.").fails(&[404]).paged("members", a("User"))
+            op.summary("Lists the users who belong to a group.").errors(&[404]).paged("members", schema_ref("User"))
         })
         .at("/api/admin/role-groups")
         .get(show_roles, Need::VIEW, |op| {
-            op.about("Returns the groups that confer roles.").returns::<RoleGroupNames>(200)
+            op.summary("Returns the groups that confer roles.").returns::<RoleGroupNames>(200)
         })
         .put(set_roles, Need::ADMINISTRATORS, |op| {
-            op.about("Changes the groups that confer roles on all nodes.")
+            op.summary("Changes the groups that confer roles on all nodes.")
                 .body::<RoleGroupNames>(json!({ "helper_group": "helpdesk" }))
-                .fails(&[404])
-                .done()
+                .errors(&[404])
+                .empty_or_receipt()
         })
 }
 
@@ -65,7 +67,7 @@ async fn show_roles(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
     let [admin_group, helper_group] =
         [view.admin_group(), view.helper_group()].map(|key| Some(view.group_name(key).to_owned()));
-    tagged(&view, &Editable::RoleGroups, RoleGroupNames { admin_group, helper_group })
+    with_etag(&view, &EditTarget::RoleGroups, RoleGroupNames { admin_group, helper_group })
 }
 
 async fn set_roles(
@@ -74,7 +76,7 @@ async fn set_roles(
     Params(wait): Params<Wait>,
     Json(RoleGroupNames { admin_group, helper_group }): Json<RoleGroupNames>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetRoleGroups { admin_group, helper_group }, &wait.or_soon()).await
+    apply_change(&app, admin, SetRoleGroups { admin_group, helper_group }, &wait.or_brief()).await
 }
 
 fn render(view: &View, name: &str, group: &Group) -> GroupResponse {
@@ -100,7 +102,7 @@ fn members<'a>(view: &'a View, group: &'a str, after: &str) -> impl Iterator<Ite
 async fn list_members(
     State(app): State<Arc<App>>,
     _: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     page: Page,
 ) -> Result<Response, ApiError> {
     let (name, view) = (group_key(&app, &name), app.handle.view());
@@ -109,16 +111,16 @@ async fn list_members(
     Ok(page.respond("members", members.filter_map(|user| users::render(&view, user))))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
     let (name, view) = (group_key(&app, &name), app.handle.view());
     let group = view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
-    Ok(tagged(&view, &Editable::Group(name.clone()), render(&view, &name, group)))
+    Ok(with_etag(&view, &EditTarget::Group(name.clone()), render(&view, &name, group)))
 }
 
 async fn edit(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
     headers: HeaderMap,
     Json(mut fields): Json<Map<String, Value>>,
@@ -143,12 +145,12 @@ async fn edit(
 async fn delete(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     let name = group_key(&app, &name);
     let ((), receipt) = change(&app, admin, DeleteGroup { name: name.clone() }, &wait).await?;
-    Ok(receipt_alone(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
+    Ok(receipt_response(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
 }
 
 /// A warning about the access rules that name a deleted group.

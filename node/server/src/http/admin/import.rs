@@ -8,8 +8,10 @@ use serde_json::json;
 use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Records};
 use symbolon_core::admin::OnBehalfOf;
 use symbolon_core::admin::import::{Import, Report};
-use symbolon_core::ask::{Actor, Context, Known, Question, Receipt, Refusal, Unavailable, Work, Worked};
 use symbolon_core::fault::Invalid;
+use symbolon_core::request::{
+    Actor, Context, Question, Receipt, Refusal, Unavailable, Work, WorkResult, WorkResults,
+};
 use symbolon_core::state::{Permission, TokenGrant};
 
 use super::import_batches::{
@@ -30,13 +32,13 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/import")
         .post(write_route, Need::CHANGE, move |op| {
-            op.about("Imports up to 250 records in one write, or none if any of them has an error.")
+            op.summary("Imports up to 250 records in one write, or none if any of them has an error.")
                 .body::<ImportRequest>(example())
                 .with_receipt(200, response::<ImportReport>())
         })
         .at("/api/admin/import/plan")
         .post(plan_route, Need::CHANGE, move |op| {
-            op.about("Reports what importing a batch of records would do, including its errors.")
+            op.summary("Reports what importing a batch of records would do, including its errors.")
                 .body::<ImportRequest>(example())
                 .returns::<ImportReport>(200)
         })
@@ -81,7 +83,7 @@ pub(in crate::http) async fn run(
     let mut report = ImportReport::default();
     for batch in batches {
         // Another node may receive the request that invites these users.
-        report.add(write_batch(app, admin, batch, &Wait::default().or_soon()).await?.0);
+        report.add(write_batch(app, admin, batch, &Wait::default().or_brief()).await?.0);
     }
     Ok(report)
 }
@@ -120,7 +122,7 @@ async fn plan_batch(app: &App, admin: &Admin, import: Import) -> Result<(Import,
     }
     let (view, now, crypto) = (current_view(app)?, app.clock.now(), app.crypto.clone());
     let planned = app.blocking_pool.compute(move || {
-        let report = import.plan(&Context { state: &view, known: &Known::default(), now, crypto: &crypto });
+        let report = import.plan(&Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto });
         report.map(|report| (import, report))
     });
     Ok(planned.await.ok_or(Unavailable::Busy)?.map_err(Refusal::from)?)
@@ -138,7 +140,7 @@ async fn write_batch(
         let user = &mut import.records.users[position];
         let Some(password) = user.password.clone() else { continue };
         match app.blocking_pool.work(Work::HashPassword { password }).await {
-            Some(Worked::Hashed(hash)) => user.own_hash = Some(hash),
+            Some(WorkResult::Hashed(hash)) => user.own_hash = Some(hash),
             _ => return Err(Unavailable::Busy.into()),
         }
     }

@@ -8,11 +8,11 @@ use symbolon_api::import::{
     Notice, Records,
 };
 use symbolon_core::admin::import::{
-    self, AppRecord, Consequence, Consistency, Counts, GroupRecord, Import, Options, PasskeyRecord, RecordError,
-    Report, Selection, TotpRecord, UserRecord,
+    self, AppRecord, Consequence, ConsistencyChecker, Counts, GroupRecord, Import, Options, PasskeyRecord,
+    RecordError, Report, Selection, TotpRecord, UserRecord,
 };
 use symbolon_core::config::MAX_IMPORT_BATCH;
-use symbolon_core::state::name::form;
+use symbolon_core::state::name::normalize_name;
 use zeroize::Zeroizing;
 
 /// The maximum size of a request.
@@ -83,7 +83,7 @@ pub fn split_import(records: Records, options: &ImportOptions) -> Result<Vec<Imp
         splitter.batch_for(&app, &app.location, false).apps.push(app);
     }
     let (Splitter { batches, mut errors, .. }, options) = (splitter, options_of(options.clone()));
-    let mut consistency = Consistency::new(&options);
+    let mut consistency = ConsistencyChecker::new(&options);
     batches.iter().for_each(|batch| consistency.add(&records_of(batch.records.clone())));
     errors.extend(consistency.finish(true).into_iter().map(note_of));
     errors.truncate(ImportReport::MAX_ERRORS);
@@ -99,14 +99,14 @@ pub fn report_shared_emails(batches: &[ImportRequest], report: &mut ImportReport
     for user in batches.iter().flat_map(|batch| &batch.records.users) {
         let email = user.profile.get("email").and_then(|email| email.as_str());
         if let Some((email, name)) = email.zip(options.username(&user.name)) {
-            by_address.entry(form(email)).or_default().push((name, &user.location));
+            by_address.entry(normalize_name(email)).or_default().push((name, &user.location));
         }
     }
     let (code, message) = (Consequence::SharedEmail.code(), Consequence::SharedEmail.to_string());
     let reported: BTreeSet<String> =
         report.notices.iter().filter(|notice| notice.code == code).map(|notice| notice.name.clone()).collect();
     for (name, location) in by_address.into_values().filter(|users| users.len() > 1).flatten() {
-        let name = form(name);
+        let name = normalize_name(name);
         if !reported.contains(&name) {
             let (code, location, message) = (code.to_owned(), location.clone(), message.clone());
             report.notices.push(Notice { code, name, location, message });

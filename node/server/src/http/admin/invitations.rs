@@ -14,9 +14,9 @@ use symbolon_core::time::Wall;
 
 use super::page::Page;
 use super::routing::{Need, Routes, action};
-use super::{Admin, change, not_found, receipt_alone, with_receipt};
+use super::{Admin, change, not_found, receipt_response, with_receipt};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -29,17 +29,19 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/invitations")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists reusable invitation links.").paged("invitations", response::<InvitationResponse>())
+            op.summary("Lists reusable invitation links.").paged("invitations", response::<InvitationResponse>())
         })
         .post(create, Need::CHANGE, move |op| {
-            op.about("Creates a link with which visitors create their own accounts. The link is returned only once.")
-                .body::<InvitationBody>(example())
-                .fails(&[404])
-                .with_receipt(201, response::<CreatedInvitation>())
+            op.summary(
+                "Creates a link with which visitors create their own accounts. The link is returned only once.",
+            )
+            .body::<InvitationBody>(example())
+            .errors(&[404])
+            .with_receipt(201, response::<CreatedInvitation>())
         })
         .at("/api/admin/invitations/{id}")
         .get(show, Need::VIEW, |op| {
-            op.about("Returns an invitation, without its link.").fails(&[404]).returns::<InvitationResponse>(200)
+            op.summary("Returns an invitation, without its link.").errors(&[404]).returns::<InvitationResponse>(200)
         })
         .delete(
             revoke,
@@ -80,7 +82,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     page.respond("invitations", invitations.map(|(id, invitation)| describe(&view, id, invitation, now)))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let invitation = view.get::<UserInvitation>(&id).ok_or_else(|| not_found("invitation", &id))?;
     Ok(to_json(describe(&view, &id, invitation, app.now())).into_response())
@@ -105,10 +107,10 @@ async fn create(
 async fn revoke(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     // Any node accepts the link, so wait briefly until the reachable ones have the revocation.
-    let ((), receipt) = change(&app, admin, RevokeInvitation { id }, &wait.or_soon()).await?;
-    Ok(receipt_alone(&receipt, &wait, None))
+    let ((), receipt) = change(&app, admin, RevokeInvitation { id }, &wait.or_brief()).await?;
+    Ok(receipt_response(&receipt, &wait, None))
 }

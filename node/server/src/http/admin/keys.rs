@@ -15,29 +15,35 @@ use zeroize::Zeroizing;
 
 use super::page::{MAX_PAGE, Page};
 use super::routing::{Need, Routes, action};
-use super::{Admin, change, done, render_receipt};
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use super::{Admin, apply_change, change, render_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::openapi::{Draft, a, response};
+use crate::http::openapi::{DraftOperation, response, schema_ref};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    let lists = |summary| move |op: Draft| op.about(summary).returns::<KeyList<WrappingKeyInfo>>(200);
-    let adds = |summary| move |op: Draft| op.about(summary).body::<NewWrappingKey>(json!({ "key": "…" })).done();
+    let lists = |summary| move |op: DraftOperation| op.summary(summary).returns::<KeyList<WrappingKeyInfo>>(200);
+    let adds = |summary| {
+        move |op: DraftOperation| op.summary(summary).body::<NewWrappingKey>(json!({ "key": "…" })).empty_or_receipt()
+    };
     Routes::new()
         .at("/api/admin/keys")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists the signing keys.").paged_by_default(1000, "keys", response::<SigningKeyInfo>())
+            op.summary("Lists the signing keys.").paged_by_default(1000, "keys", response::<SigningKeyInfo>())
         })
         .at("/api/admin/keys/rotate")
         .post(rotate, Need::CHANGE, |op| {
-            op.about("Rotates this node's signing key.").waits().gives(202, a("Receipt"))
+            op.summary("Rotates this node's signing key.").with_write_concern().responds(202, schema_ref("Receipt"))
         })
         .at("/api/admin/keys/wrapping")
-        .get(wrapping, Need::VIEW, lists("Lists the wrapping keys, which encrypt cookies, codes and refresh tokens."))
+        .get(
+            list_wrapping,
+            Need::VIEW,
+            lists("Lists the wrapping keys, which encrypt cookies, codes and refresh tokens."),
+        )
         .put(set_wrapping, Need::ADMINISTRATORS, adds("Adds a wrapping key: 32 bytes in base64url."))
         .at("/api/admin/keys/cluster")
-        .get(wrapping, Need::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
+        .get(list_wrapping, Need::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
         .put(set_wrapping, Need::ADMINISTRATORS, adds("The former name of `PUT /api/admin/keys/wrapping`."))
         .at("/api/admin/keys/{kid}")
         .delete(
@@ -81,13 +87,13 @@ async fn rotate(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<
 async fn withdraw(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(kid): Named,
+    PathParams(kid): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, WithdrawSigningKey { kid }, &wait).await
+    apply_change(&app, admin, WithdrawSigningKey { kid }, &wait).await
 }
 
-async fn wrapping(State(app): State<Arc<App>>, _: Admin) -> Response {
+async fn list_wrapping(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
     let sealing = view.wrapping.sealing().map(|key| key.id);
     let keys = view
@@ -115,5 +121,5 @@ async fn set_wrapping(
         return Err(wrong());
     }
     secret.copy_from_slice(&bytes);
-    done(&app, admin, SetWrappingKey { key: secret }, &wait).await
+    apply_change(&app, admin, SetWrappingKey { key: secret }, &wait).await
 }

@@ -11,18 +11,18 @@ use super::Admin;
 use super::routing::{Need, Routes};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
-use crate::http::pages::mails::{About, Recipient};
+use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{ApiError, App};
-use crate::mail::message::is_address;
+use crate::mail::message::is_email_address;
 
-/// A test waits this long for the mail server. The command that asks for it waits a little longer, and mails to people have more time.
-const PATIENCE: Duration = Duration::from_secs(8);
+/// The time limit for a test email. The CLI waits slightly longer, and regular emails have a longer limit.
+const TEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
     Routes::new().at("/api/admin/mail/test").post(test, Need::CHANGE, |op| {
-        op.about("Sends a test email and returns the mail server's response.")
+        op.summary("Sends a test email and returns the mail server's response.")
             .body::<TestMailBody>(json!({ "to": "eva@example.org" }))
-            .fails(&[404, 502])
+            .errors(&[404, 502])
             .returns::<TestMailResult>(200)
     })
 }
@@ -34,7 +34,7 @@ async fn test(
     Json(body): Json<TestMailBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
     let to = body.to.trim();
-    if !is_address(to) {
+    if !is_email_address(to) {
         return Err(ApiError::new(
             400,
             "invalid",
@@ -45,17 +45,17 @@ async fn test(
         let why = "no mail server is configured on this node: set mail.server and mail.from";
         return Err(ApiError::new(404, "no_mail_server", why));
     }
-    let reader = Recipient { user: String::new(), email: to.to_owned() };
-    let sending = app.mailer.try_once(app.compose(reader, "", &About::Test));
+    let recipient = Recipient { user: String::new(), email: to.to_owned() };
+    let sending = app.mailer.try_once(app.compose(recipient, "", &MailKind::Test));
     let failed = |problem: String| ApiError::new(502, "mail_refused", problem);
-    match tokio::time::timeout(PATIENCE, sending).await {
+    match tokio::time::timeout(TEST_TIMEOUT, sending).await {
         Ok(Ok(answer)) => Ok(to_json(TestMailResult { to: to.to_owned(), answer })),
-        Ok(Err(unsent)) => Err(failed(unsent.problem)),
+        Ok(Err(error)) => Err(failed(error.problem)),
         Err(_) => {
             let why = format!(
                 "the mail server did not respond within {} s: check mail.server, and use smtps:// if its port \
                  expects TLS",
-                PATIENCE.as_secs()
+                TEST_TIMEOUT.as_secs()
             );
             Err(failed(why))
         }

@@ -14,18 +14,19 @@ use symbolon_api::members::{
     Founding, LeaveResult, ListedNodeInvitation, Member, MemberList, NodeInvitation, NodeInvitationList, Statements,
 };
 use symbolon_core::admin::{
-    Departure, Found, Invite, Leave, ListedInvitation, RevokeNodeInvitation, TellRoster, node_invitations,
+    FoundCluster, Invite, Leave, LeaveOutcome, ListedInvitation, RevokeNodeInvitation, SubmitStatements,
+    node_invitations,
 };
 use symbolon_core::admission::{self, Standing};
-use symbolon_core::ask::{Actor, Context, Decision, Known, Receipt};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
+use symbolon_core::request::{Actor, Context, Decision, Receipt, WorkResults};
 use symbolon_core::state::{Statement, StatementKind};
 
 use super::node_name::name_or_id;
 use super::routing::{Need, Routes, action};
-use super::{Admin, change, done, receipt_alone, with_receipt};
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use super::{Admin, apply_change, change, receipt_response, with_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::peer::join;
 use crate::http::{ApiError, App};
@@ -34,46 +35,48 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/members")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists the cluster's members and their inviters, and the nodes that left or were expelled.")
+            op.summary("Lists the cluster's members and their inviters, and the nodes that left or were expelled.")
                 .returns::<MemberList>(200)
         })
         .at("/api/admin/members/found")
-        .post(found, Need::NO_TOKEN, |op| {
-            op.about(
+        .post(set_cluster_key, Need::NO_TOKEN, |op| {
+            op.summary(
                 "Sets the cluster key of a standalone node. Available only to `symbolon node invite` on the \
                  node's host.",
             )
             .body::<Founding>(json!({ "statement": "" }))
-            .fails(&[409])
-            .says(&[204])
+            .errors(&[409])
+            .responds_empty(&[204])
         })
         .at("/api/admin/members/invite")
         .post(invite, Need::NODES, |op| {
-            op.about("Creates a single-use invitation for a node, valid for one hour.")
-                .waits()
+            op.summary("Creates a single-use invitation for a node, valid for one hour.")
+                .with_write_concern()
                 .returns::<NodeInvitation>(201)
         })
         .at("/api/admin/members/invitations")
         .get(list_invitations, Need::VIEW, |op| {
-            op.about("Lists the node invitations that have not expired.").returns::<NodeInvitationList>(200)
+            op.summary("Lists the node invitations that have not expired.").returns::<NodeInvitationList>(200)
         })
         .at("/api/admin/members/invitations/{id}")
         .delete(revoke_invitation, Need::NODES, action("Revokes a node invitation that has not been used."))
         .at("/api/admin/members/leave")
         .post(leave, Need::NODES, |op| {
-            op.about("Permanently removes this node from the cluster.").waits().returns::<LeaveResult>(200)
+            op.summary("Permanently removes this node from the cluster.")
+                .with_write_concern()
+                .returns::<LeaveResult>(200)
         })
         .at("/api/admin/members/statements")
-        .post(tell, Need::NODES, |op| {
-            op.about("Adds membership statements signed with the cluster key.")
+        .post(add_statements, Need::NODES, |op| {
+            op.summary("Adds membership statements signed with the cluster key.")
                 .body::<Statements>(json!({ "statements": [] }))
-                .done()
+                .empty_or_receipt()
         })
 }
 
 /// Gives a node without a cluster key its first one. The holder of this key decides who is a member, so only the operator on the machine may set it.
 /// Their command also writes the key into the node's cluster file.
-async fn found(
+async fn set_cluster_key(
     State(app): State<Arc<App>>,
     admin: Admin,
     Json(Founding { statement }): Json<Founding>,
@@ -82,15 +85,15 @@ async fn found(
         let why = "the cluster key can only be created on the node's host: run `symbolon node invite` there";
         return Err(ApiError::new(403, "not_the_operator", why));
     }
-    let said = URL_SAFE_NO_PAD.decode(statement).ok().and_then(|bytes| Statement::from_bytes(&bytes));
-    let said =
-        said.ok_or_else(|| ApiError::new(400, "invalid", "statement: must be a signed statement in base64url"))?;
-    let told = vec![said.to_bytes()];
-    let (key, _) = change(&app, admin, Found(said), &Wait::default()).await?;
+    let signed = URL_SAFE_NO_PAD.decode(statement).ok().and_then(|bytes| Statement::from_bytes(&bytes));
+    let signed =
+        signed.ok_or_else(|| ApiError::new(400, "invalid", "statement: must be a signed statement in base64url"))?;
+    let encoded = vec![signed.to_bytes()];
+    let (key, _) = change(&app, admin, FoundCluster(signed), &Wait::default()).await?;
     let mut is_first = false;
     let with_key = |config: &Config| {
         is_first = config.cluster_key.is_none();
-        let cluster_key = config.cluster_key.clone().or(Some((key, told)));
+        let cluster_key = config.cluster_key.clone().or(Some((key, encoded)));
         Config { cluster_key, ..config.clone() }
     };
     app.handle.reconfigure(with_key).await;
@@ -103,9 +106,11 @@ async fn found(
 /// Makes an invitation: the string with which a new node is started.
 async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     // The new node may present its invitation to any member, so wait briefly until the others have received it.
-    let (invitation, receipt) = change(&app, admin, Invite, &wait.or_soon()).await?;
-    let created =
-        NodeInvitation { invitation: join::written(&app, &invitation), id: Some(invitation.id(&app.crypto)) };
+    let (invitation, receipt) = change(&app, admin, Invite, &wait.or_brief()).await?;
+    let created = NodeInvitation {
+        invitation: join::encode_invitation(&app, &invitation),
+        id: Some(invitation.id(&app.crypto)),
+    };
     Ok((StatusCode::CREATED, with_requested_receipt(created, &receipt, &wait)).into_response())
 }
 
@@ -126,12 +131,12 @@ async fn list_invitations(State(app): State<Arc<App>>, _: Admin) -> axum::Json<V
 async fn revoke_invitation(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     // The new node contacts the inviting member, which may be another one, so wait briefly for the reachable peers.
-    let ((), receipt) = change(&app, admin, RevokeNodeInvitation { id }, &wait.or_soon()).await?;
-    Ok(receipt_alone(&receipt, &wait, None))
+    let ((), receipt) = change(&app, admin, RevokeNodeInvitation { id }, &wait.or_brief()).await?;
+    Ok(receipt_response(&receipt, &wait, None))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
@@ -139,13 +144,14 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
     let roster = &view.roster;
     let name =
         |node: NodeId| view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
-    let by = |node: NodeId| {
-        let brought = roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == node);
-        let author = |said: &Statement| match roster.key().and_then(|key| said.author(key)) {
+    let inviters = |node: NodeId| {
+        let admissions =
+            roster.statements().filter(|signed| signed.word == StatementKind::Admit && signed.subject() == node);
+        let author = |signed: &Statement| match roster.key().and_then(|key| signed.author(key)) {
             Some(author) => name(author),
             None => "cluster key".to_owned(),
         };
-        brought.map(author).collect::<BTreeSet<_>>()
+        admissions.map(author).collect::<BTreeSet<_>>()
     };
     let own = view.identity.node;
     let member = |node: NodeId| Member {
@@ -157,14 +163,14 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         status: Some(membership_status(admission::standing(&view, node)).to_owned()),
         standing: Some(admission::standing(&view, node).name().to_owned()),
         listed: Some(admission::is_listed(&view, node, app.now())),
-        brought_in_by: by(node),
+        brought_in_by: inviters(node),
         by_cluster_key: roster.is_by_key(node),
     };
     let put_out = view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
     let expelled: Vec<_> = put_out.map(member).collect();
     to_json(MemberList {
         cluster_key: roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
-        members: roster.members().chain(roster.fallen()).map(member).collect(),
+        members: roster.members().chain(roster.orphaned()).map(member).collect(),
         left: roster.left().map(member).collect(),
         expelled: Some(expelled.clone()),
         put_out: Some(expelled),
@@ -183,25 +189,29 @@ pub(super) fn membership_status(standing: Standing) -> &'static str {
 
 /// Whether the node would leave now.
 fn can_leave(app: &App) -> bool {
-    let on =
-        Context { state: &app.handle.view(), known: &Known::default(), now: app.clock.now(), crypto: &app.crypto };
-    matches!(Leave.judge(&on), Ok((Departure::Left, _)))
+    let on = Context {
+        state: &app.handle.view(),
+        known: &WorkResults::default(),
+        now: app.clock.now(),
+        crypto: &app.crypto,
+    };
+    matches!(Leave.judge(&on), Ok((LeaveOutcome::Left, _)))
 }
 
 async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     // Peers accept nothing from a node that has left, so its audit log goes first.
     let audit_log = if can_leave(&app) { Some(app.hand_over_audit_log(&admin.0).await.to_owned()) } else { None };
-    let (leaving, receipt) = match audit_log.as_deref() {
+    let (departure, receipt) = match audit_log.as_deref() {
         Some("in_progress") => {
-            (Departure::Waits(Vec::new()), Receipt { peers: app.members.others().len(), ..Receipt::default() })
+            (LeaveOutcome::Waits(Vec::new()), Receipt { peers: app.members.others().len(), ..Receipt::default() })
         }
-        _ => change(&app, admin, Leave, &wait.or_soon()).await?,
+        _ => change(&app, admin, Leave, &wait.or_brief()).await?,
     };
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
-    let (state, resting_on_it) = match &leaving {
-        Departure::Left => ("left", None),
-        Departure::Waits(nodes) => ("waits", Some(ids(nodes))),
-        Departure::NeedsKey(nodes) => ("needs_key", Some(ids(nodes))),
+    let (state, resting_on_it) = match &departure {
+        LeaveOutcome::Left => ("left", None),
+        LeaveOutcome::Waits(nodes) => ("waits", Some(ids(nodes))),
+        LeaveOutcome::NeedsKey(nodes) => ("needs_key", Some(ids(nodes))),
     };
     Ok(with_requested_receipt(LeaveResult { state: state.to_owned(), resting_on_it, audit_log }, &receipt, &wait))
 }
@@ -211,7 +221,7 @@ fn with_requested_receipt(result: impl Serialize, receipt: &Receipt, wait: &Wait
     if wait.wants_receipt() { with_receipt(result, receipt) } else { to_json(result).into_response() }
 }
 
-async fn tell(
+async fn add_statements(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(wait): Params<Wait>,
@@ -222,5 +232,5 @@ async fn tell(
     let statements = statements.ok_or_else(|| {
         ApiError::new(400, "invalid", "statements: must be a list of signed statements in base64url")
     })?;
-    done(&app, admin, TellRoster(statements), &wait).await
+    apply_change(&app, admin, SubmitStatements(statements), &wait).await
 }

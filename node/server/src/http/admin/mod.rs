@@ -1,17 +1,20 @@
-//! The routes of administrators. Each needs the session of an administrator, an API token, or a request that the operator of the machine signed; a
-//! few also admit helpers. The answer to a change can say which nodes hold it.
+//! The admin API. Each route requires an administrator's session, an API token, or a request signed by the host's
+//! operator; a few also admit the help desk. The response to a change can list the nodes to which it has replicated.
 
 mod access;
 mod api_tokens;
 pub(super) mod app_passwords;
 mod audit;
 mod audit_gaps;
+pub(super) mod audit_log;
 mod audit_users;
 pub(super) mod bearer;
 pub(super) mod bulk;
 mod clients;
+pub(super) mod cluster_audit;
 pub(super) mod conditional;
 mod configuration;
+mod crud;
 mod directory;
 pub(super) mod enrolment;
 mod filter_scan;
@@ -31,7 +34,6 @@ mod nodes;
 mod offboarding;
 pub(super) mod operator;
 mod page;
-mod plain;
 pub(super) mod policies;
 mod read_only;
 mod recovery;
@@ -41,8 +43,6 @@ mod sessions;
 pub(super) mod settings;
 pub(super) mod settings_probe;
 pub(super) mod settings_test;
-pub(super) mod trail;
-pub(super) mod trails;
 mod users;
 
 pub(super) use access::rule_of;
@@ -50,7 +50,7 @@ pub(super) use api_tokens::creation as token_creation;
 pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
 pub(super) use routing::{Need, operations, routes};
-pub(super) use users::{MadeLink, link_for};
+pub(super) use users::{IssuedLink, link_for};
 
 use std::sync::Arc;
 
@@ -61,15 +61,15 @@ use hyper::http::request::Parts;
 use serde::Serialize;
 use symbolon_api::receipt::{self, WithReceipt};
 use symbolon_core::admin::{Conditional, OnBehalfOf, Precondition, Principal};
-use symbolon_core::ask::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::login::{AccountFault, Session};
+use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::{Activity, Permission, View};
 
 use super::{ApiError, App};
 use crate::http::admin::bearer::Bearer;
 use crate::http::admin::operator::Operator;
 use crate::http::admin::routing::{BROWSER_NOT_RECENT, Routes};
-use crate::http::login::session::Signed;
+use crate::http::login::session::CallerSession;
 use crate::http::middleware::read::Wait;
 use crate::http::middleware::reply::to_json;
 
@@ -78,7 +78,7 @@ fn declarations() -> Routes {
         .merge(clients::routes())
         .merge(logos::routes())
         .merge(access::routes())
-        .merge(plain::routes())
+        .merge(crud::routes())
         .merge(users::routes())
         .merge(enrolment::routes())
         .merge(offboarding::routes())
@@ -100,7 +100,7 @@ fn declarations() -> Routes {
         .merge(settings_test::routes())
         .merge(configuration::routes())
         .merge(mail::routes())
-        .merge(trail::routes())
+        .merge(audit_log::routes())
 }
 
 /// A caller who meets the [`Need`] of an admin route: the operator, an API token, or a user with their session.
@@ -114,7 +114,7 @@ impl FromRequestParts<Arc<App>> for Admin {
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
         let admin = match actor_without_session(parts) {
             Some(actor) => Admin(actor, None, Vec::new()),
-            None => Admin::of(&Signed::from_request_parts(parts, app).await?.0),
+            None => Admin::of(&CallerSession::from_request_parts(parts, app).await?.0),
         };
         let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
         let target = parameters.as_ref().and_then(|all| all.iter().next()).map_or("", |(_, value)| value);
@@ -138,7 +138,7 @@ fn actor_without_session(parts: &Parts) -> Option<Actor> {
 
 impl Admin {
     /// The user of this session, if they are an administrator now.
-    pub(super) fn judged(app: &App, session: &Session, path: &str) -> Result<Admin, ApiError> {
+    pub(super) fn authorize(app: &App, session: &Session, path: &str) -> Result<Admin, ApiError> {
         let admin = Admin::of(session);
         admin.require(app, path, &[Permission::Change]).map(|()| admin)
     }
@@ -165,7 +165,7 @@ impl Admin {
 
     /// Refuses a session without a recent, full sign-in. The operator and API tokens need none.
     fn require_recent(&self, app: &App, path: &str, message: &'static str) -> Result<(), ApiError> {
-        if self.1.as_ref().is_none_or(|session| session.may_empower(&app.handle.view(), app.now())) {
+        if self.1.as_ref().is_none_or(|session| session.may_grant_privileges(&app.handle.view(), app.now())) {
             return Ok(());
         }
         app.note_refusal(&self.0, "administer", path.to_owned(), &AccountFault::SignInAgain.to_string());
@@ -190,16 +190,16 @@ where
     Ok((answer?, receipt))
 }
 
-/// Makes a change whose only result is the receipt of which nodes hold it.
-async fn done<Q>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<Response, ApiError>
+/// Applies a change whose only result is its replication receipt.
+async fn apply_change<Q>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<Response, ApiError>
 where
     Q: Question<Answer = Result<(), Refusal>>,
 {
     let ((), receipt) = change(app, admin, question, wait).await?;
-    Ok(receipt_alone(&receipt, wait, None))
+    Ok(receipt_response(&receipt, wait, None))
 }
 
-fn receipt_alone(receipt: &Receipt, wait: &Wait, warning: Option<String>) -> Response {
+fn receipt_response(receipt: &Receipt, wait: &Wait, warning: Option<String>) -> Response {
     match wait.wants_receipt() {
         true => with_warning((), receipt, warning),
         false => StatusCode::NO_CONTENT.into_response(),

@@ -12,10 +12,10 @@ use symbolon_core::admin::{RenameGroup, RenameUser};
 use symbolon_core::state::{Namespace, View};
 
 use super::routing::{Need, Routes};
-use super::users::meant;
-use super::{Admin, done};
-use crate::http::middleware::read::{Json, Named, Params, Wait};
-use crate::http::openapi::Draft;
+use super::users::resolve_user;
+use super::{Admin, apply_change};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use crate::http::openapi::DraftOperation;
 use crate::http::{ApiError, App};
 
 /// The most conflicts that the status lists.
@@ -23,11 +23,11 @@ const MAX_CONFLICTS: usize = 100;
 
 pub(super) fn routes() -> Routes {
     let renames = |noun| {
-        move |op: Draft| {
-            op.about(&format!("Renames a {noun}. Apps keep receiving the original name by default."))
+        move |op: DraftOperation| {
+            op.summary(&format!("Renames a {noun}. Apps keep receiving the original name by default."))
                 .body::<NewName>(json!({ "name": "new-name" }))
-                .fails(&[404, 409])
-                .done()
+                .errors(&[404, 409])
+                .empty_or_receipt()
         }
     };
     Routes::new()
@@ -40,21 +40,21 @@ pub(super) fn routes() -> Routes {
 async fn rename_user(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(user): Named,
+    PathParams(user): PathParams,
     Params(wait): Params<Wait>,
     Json(NewName { name }): Json<NewName>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, RenameUser { user: meant(&app, user), name }, &wait.or_soon()).await
+    apply_change(&app, admin, RenameUser { user: resolve_user(&app, user), name }, &wait.or_brief()).await
 }
 
 async fn rename_group(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(group): Named,
+    PathParams(group): PathParams,
     Params(wait): Params<Wait>,
     Json(NewName { name }): Json<NewName>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, RenameGroup { group: group_key(&app, &group), name }, &wait.or_soon()).await
+    apply_change(&app, admin, RenameGroup { group: group_key(&app, &group), name }, &wait.or_brief()).await
 }
 
 /// The key of the group that a request names.

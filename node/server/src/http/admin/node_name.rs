@@ -6,18 +6,18 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
 
 /// How many digits of a node's id are shown beside an ambiguous name.
-const DIGITS: usize = 8;
+const ID_PREFIX_DIGITS: usize = 8;
 
 /// The name of a node, with the start of its id if another node has the same name. `None` if the node is unknown.
 ///
 /// A departed node does not make a current node's name ambiguous, so a reinstalled machine keeps its bare name.
 pub(in crate::http) fn name_of(view: &View, node: NodeId) -> Option<Arc<str>> {
     let record = view.nodes.get(&node)?;
-    let is_there = |node: NodeId| node == view.identity.node || view.pinned.contains_key(&node);
-    let counts = |other: NodeId| other != node && (is_there(other) || !is_there(node));
+    let is_current = |node: NodeId| node == view.identity.node || view.pinned.contains_key(&node);
+    let counts = |other: NodeId| other != node && (is_current(other) || !is_current(node));
     let has_namesake = view.nodes.values().any(|other| other.name == record.name && counts(other.node));
     Some(match has_namesake {
-        true => format!("{} ({})", record.name, &node.to_string()[..DIGITS]).into(),
+        true => format!("{} ({})", record.name, &node.to_string()[..ID_PREFIX_DIGITS]).into(),
         false => record.name.clone(),
     })
 }

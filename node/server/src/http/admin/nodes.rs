@@ -12,7 +12,7 @@ use serde_json::json;
 use symbolon_api::nodes::{self, KnownNode, NodeList};
 use symbolon_api::readiness::Condition;
 use symbolon_api::status::{ClusterStatus, NodeStatus};
-use symbolon_core::admin::{PeerInfo, PinPeer, Terms};
+use symbolon_core::admin::{JoinTerms, PeerInfo, PinPeer};
 use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
@@ -21,7 +21,7 @@ use symbolon_core::state::{Membership, View};
 use super::members::membership_status;
 use super::recovery::Introducer;
 use super::routing::{Need, Routes};
-use super::{Admin, done};
+use super::{Admin, apply_change};
 use crate::http::admin::issuer_url;
 use crate::http::middleware::read::{Json, Params, Wait};
 use crate::http::middleware::reply::to_json;
@@ -35,20 +35,20 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/nodes")
-        .get(list, Need::VIEW, |op| op.about("Lists the nodes of the cluster.").returns::<NodeList>(200))
+        .get(list, Need::VIEW, |op| op.summary("Lists the nodes of the cluster.").returns::<NodeList>(200))
         .at("/api/admin/status")
         .get(status, Need::VIEW, |op| {
-            op.about("Returns the status of this node and its peers, as seen by this node.")
+            op.summary("Returns the status of this node and its peers, as seen by this node.")
                 .returns::<ClusterStatus>(200)
         })
         .at("/api/admin/nodes/seed")
-        .post(seed, Need::NODES, |op| {
-            op.about("Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.")
+        .post(pin_peer, Need::NODES, |op| {
+            op.summary("Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.")
                 .body::<nodes::Peer>(json!({
                     "node_id": "…", "kem_public_key_der": "…", "gossip_signing_pub_key_der": "…",
                     "address": "https://…",
                 }))
-                .done()
+                .empty_or_receipt()
         })
 }
 
@@ -57,21 +57,21 @@ pub(in crate::http) type Peer = nodes::Peer<SignedCertificateRequest>;
 
 /// Decodes a peer's ID and keys.
 pub(in crate::http) fn peer_info(peer: Peer) -> Result<PeerInfo, ApiError> {
-    let wrong = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
+    let invalid = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
     let der = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
     let node = peer.node_id.parse().map_err(|e| ApiError::new(400, "invalid", format!("node_id: {e}")))?;
     let gossip_key = der(&peer.gossip_signing_pub_key_der).and_then(|der| p256_from_spki_der(&der));
     let gossip_key = gossip_key.ok_or_else(|| {
-        wrong("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
+        invalid("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
     })?;
     let kem_key = der(&peer.kem_public_key_der).and_then(|der| ml_kem_from_spki_der(&der));
     let kem_key = kem_key.ok_or_else(|| {
-        wrong("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
+        invalid("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
     })?;
     let inviter = peer.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
     let inviter =
-        inviter.map(|bytes| bytes.ok_or_else(|| wrong("inviter", "must be 16 bytes in base64url"))).transpose()?;
-    let terms = Terms { cluster: peer.cluster, issuer: peer.issuer, inviter };
+        inviter.map(|bytes| bytes.ok_or_else(|| invalid("inviter", "must be 16 bytes in base64url"))).transpose()?;
+    let terms = JoinTerms { cluster: peer.cluster, issuer: peer.issuer, inviter };
     Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: peer.address, terms })
 }
 
@@ -122,7 +122,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
                 status: Some(membership_status(admission::standing(&view, id)).to_owned()),
                 standing: Some(admission::standing(&view, id).name().to_owned()),
                 ready: (id == own).then(|| ops::readiness(&app)),
-                peer: stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer),
+                peer: stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer_status),
             }
         })
         .collect();
@@ -167,11 +167,11 @@ fn role_warnings(view: &View) -> Vec<Condition> {
     warnings
 }
 
-async fn seed(
+async fn pin_peer(
     State(app): State<Arc<App>>,
     Introducer(admin): Introducer,
     Params(wait): Params<Wait>,
     Json(peer): Json<Peer>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, PinPeer(peer_info(peer)?), &wait).await
+    apply_change(&app, admin, PinPeer(peer_info(peer)?), &wait).await
 }

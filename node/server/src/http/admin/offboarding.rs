@@ -9,14 +9,14 @@ use symbolon_api::offboarding::{
     CompletedOffboarding, OffboardingApp, OffboardingRequest, OffboardingStatus, ScheduledOffboarding,
 };
 use symbolon_core::admin::{CancelOffboarding, OffboardUser, ScheduleOffboarding};
-use symbolon_core::ask::Receipt;
-use symbolon_core::state::{AppSessionEnd, PeopleSlice};
+use symbolon_core::request::Receipt;
+use symbolon_core::state::{AppSessionEnd, UserRange};
 use symbolon_core::time::Wall;
 
 use super::routing::{Need, Routes, action};
-use super::users::meant;
-use super::{Admin, change, not_found, receipt_alone};
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use super::users::resolve_user;
+use super::{Admin, change, not_found, receipt_response};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
@@ -28,21 +28,21 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/users/{name}/offboarding")
         .get(show, Need::VIEW, |op| {
-            op.about("Returns a user's pending or completed offboarding, and the apps to clean up.")
-                .fails(&[404])
+            op.summary("Returns a user's pending or completed offboarding, and the apps to clean up.")
+                .errors(&[404])
                 .returns::<OffboardingStatus>(200)
         })
         .put(offboard, Need::CHANGE, |op| {
-            op.about("Disables a user now or at a scheduled time, and records what ended.")
+            op.summary("Disables a user now or at a scheduled time, and records what ended.")
                 .body::<OffboardingRequest>(json!({ "at": 1_932_735_600 }))
-                .fails(&[404])
-                .done()
+                .errors(&[404])
+                .empty_or_receipt()
         })
         .delete(cancel, Need::CHANGE, action("Cancels a user's scheduled offboarding."))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
-    let (name, view) = (meant(&app, name), app.handle.view());
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
+    let (name, view) = (resolve_user(&app, name), app.handle.view());
     view.user(&name).ok_or_else(|| not_found("user", &name))?;
     let scheduled = view.offboarding_schedule(&name);
     let scheduled =
@@ -68,31 +68,31 @@ async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Resu
 async fn offboard(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
     Json(body): Json<OffboardingRequest>,
 ) -> Result<Response, ApiError> {
-    let (name, by, wait) = (meant(&app, name), admin.0.clone(), wait.or_soon());
+    let (name, by, wait) = (resolve_user(&app, name), admin.0.clone(), wait.or_brief());
     let ((), receipt) = match body.at.map(Wall::from_seconds) {
         Some(at) => change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
         None => change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
     };
     let view = app.handle.view();
-    let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &PeopleSlice::after("")));
+    let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &UserRange::after("")));
     let warnings =
         is_last.then(|| LAST_ADMINISTRATOR.to_owned()).into_iter().chain(body.at.and(unconfirmed(&receipt)));
-    Ok(receipt_alone(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
+    Ok(receipt_response(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
 }
 
 async fn cancel(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let wait = wait.or_soon();
-    let ((), receipt) = change(&app, admin, CancelOffboarding { name: meant(&app, name) }, &wait).await?;
-    Ok(receipt_alone(&receipt, &wait, unconfirmed(&receipt)))
+    let wait = wait.or_brief();
+    let ((), receipt) = change(&app, admin, CancelOffboarding { name: resolve_user(&app, name) }, &wait).await?;
+    Ok(receipt_response(&receipt, &wait, unconfirmed(&receipt)))
 }
 
 fn unconfirmed(receipt: &Receipt) -> Option<String> {

@@ -10,7 +10,7 @@ use hyper::header::{HeaderValue, LINK};
 use hyper::http::request::Parts;
 use serde::Serialize;
 use serde_json::json;
-use symbolon_api::page::{Listed, Pagination};
+use symbolon_api::page::{PageItem, Pagination};
 
 use crate::http::middleware::read::Params;
 use crate::http::middleware::reply::to_json;
@@ -41,7 +41,11 @@ impl FromRequestParts<Arc<App>> for Page {
 
 impl Page {
     /// Responds with the first of these entries, which must begin after `query.after`.
-    pub(super) fn respond<T: Serialize + Listed>(self, name: &str, mut entries: impl Iterator<Item = T>) -> Response {
+    pub(super) fn respond<T: Serialize + PageItem>(
+        self,
+        name: &str,
+        mut entries: impl Iterator<Item = T>,
+    ) -> Response {
         let Pagination { after, limit } = self.query;
         let page: Vec<T> = entries.by_ref().take(limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)).collect();
         let next = entries.next().map(|_| match page.last() {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
 use symbolon_core::admin::SetPolicies;
-use symbolon_core::ask::Receipt;
 use symbolon_core::config::Policies;
 use symbolon_core::crdt::NodeId;
+use symbolon_core::request::Receipt;
 use symbolon_core::state::{Group, Profile, View};
 use tokio::task::JoinSet;
 
 use super::node_name::name_or_id;
 use super::{Admin, change};
-use crate::cluster::members::Silence;
+use crate::cluster::members::PeerQueryError;
 use crate::http::middleware::read::Wait;
 use crate::http::peer::query;
 use crate::http::{ApiError, App};
@@ -76,19 +76,19 @@ pub(in crate::http) async fn test(app: &Arc<App>, values: Values) -> Result<Sett
         let app = app.clone();
         queries.spawn(async move {
             let answer = app.members.ask(node, query::policies::KIND, &[]).await;
-            let invalid = |problem| Silence::Refused(format!("the node's response is invalid: {problem}"));
+            let invalid = |problem| PeerQueryError::Refused(format!("the node's response is invalid: {problem}"));
             (node, answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(invalid)))
         });
     }
     let mut files = queries.join_all().await;
     files.push((view.identity.node, Ok(view.config.policies.clone())));
     files.sort_by_key(|(node, _)| name_or_id(&view, *node));
-    let result = |(node, file): (NodeId, Result<Option<Policies>, Silence>)| {
+    let result = |(node, file): (NodeId, Result<Option<Policies>, PeerQueryError>)| {
         let (status, detail) = match file {
             Ok(file) => ("passed", effect(&view, &policies, file.as_ref())),
-            Err(Silence::Older) => ("unsupported", "this node's version does not enforce policies".to_owned()),
-            Err(Silence::Refused(why)) => ("failed", why),
-            Err(Silence::Lost(why)) => ("unreachable", why),
+            Err(PeerQueryError::Older) => ("unsupported", "this node's version does not enforce policies".to_owned()),
+            Err(PeerQueryError::Refused(why)) => ("failed", why),
+            Err(PeerQueryError::Lost(why)) => ("unreachable", why),
         };
         NodeTestResult { node: name_or_id(&view, node).to_string(), status: status.to_owned(), detail }
     };

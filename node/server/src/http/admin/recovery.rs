@@ -9,13 +9,13 @@ use hyper::HeaderMap;
 use hyper::http::request::Parts;
 use serde_json::json;
 use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
-use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
-use symbolon_core::ask::at_once;
+use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, RecoveryReview, Resume, bootstrap_view};
 use symbolon_core::login::{OpenSession, Session};
-use symbolon_core::state::Unconfirmed;
+use symbolon_core::request::try_from_view;
+use symbolon_core::state::RecoveryMark;
 
 use super::routing::{Need, Routes};
-use super::{Admin, change, done, input, with_receipt};
+use super::{Admin, apply_change, change, input, with_receipt};
 use crate::http::login::session::{SameOrigin, cookie_of};
 use crate::http::middleware::read::{Json, Params, Wait};
 use crate::http::{ApiError, App};
@@ -24,19 +24,19 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/database/accept")
         .post(accept, Need::NO_TOKEN, |op| {
-            op.about(
+            op.summary(
                 "Accepts this node's unconfirmed database as authoritative, and revokes all sessions, grants, \
                  links and keys.",
             )
-            .waits()
+            .with_write_concern()
             .returns::<DatabaseReview>(200)
         })
         .at("/api/admin/database/resume")
         .post(resume, Need::NO_TOKEN, |op| {
-            op.about("Stops waiting for unreachable peers after a long absence or a restore.")
+            op.summary("Stops waiting for unreachable peers after a long absence or a restore.")
                 .body::<ResumeRequest>(json!({ "peer": "n2" }))
-                .fails(&[404])
-                .says(&[204])
+                .errors(&[404])
+                .responds_empty(&[204])
         })
 }
 
@@ -45,19 +45,20 @@ async fn resume(
     admin: Admin,
     Json(ResumeRequest { peer }): Json<ResumeRequest>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, Resume { peer }, &Wait::default()).await
+    apply_change(&app, admin, Resume { peer }, &Wait::default()).await
 }
 
 async fn accept(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    let (Review { administrators, providers }, receipt) = change(&app, admin, AcceptDatabase, &wait).await?;
+    let (RecoveryReview { administrators, providers }, receipt) = change(&app, admin, AcceptDatabase, &wait).await?;
     Ok(with_receipt(DatabaseReview { administrators, providers }, &receipt))
 }
 
 /// The session of an administrator from the users file, if this node is joining and has not imported that file.
 pub(in crate::http) fn bootstrap_session(app: &App, headers: &HeaderMap) -> Option<Session> {
     let view = app.handle.view();
-    let cookie = cookie_of(app, headers).filter(|_| view.unconfirmed() == Some(Unconfirmed::Joining))?;
-    let session = at_once(&DuringBootstrap(OpenSession { cookie }), &view, app.clock.now(), &app.crypto)?.ok()?;
+    let cookie = cookie_of(app, headers).filter(|_| view.unconfirmed() == Some(RecoveryMark::Joining))?;
+    let session =
+        try_from_view(&DuringBootstrap(OpenSession { cookie }), &view, app.clock.now(), &app.crypto)?.ok()?;
     (!session.in_browser && bootstrap_view(&view).is_admin(&session.user)).then_some(session)
 }
 

@@ -7,7 +7,7 @@
 use symbolon_core::state::{Guard, Permission, TokenGrant, View};
 
 use crate::http::middleware::routing::{self, Endpoint};
-use crate::http::openapi::{Draft, Operation};
+use crate::http::openapi::{DraftOperation, Operation};
 
 /// What an admin route or a console page requires of its caller.
 #[derive(Clone, Copy)]
@@ -92,11 +92,11 @@ macro_rules! methods {
             mut self,
             handler: impl Endpoint<T>,
             need: Need,
-            describe: impl Fn(Draft) -> Operation + 'static,
+            describe: impl Fn(DraftOperation) -> Operation + 'static,
         ) -> Routes {
             let path = self.path.clone();
             self.router = self.router.route(&path, routing::$method(handler).with_extension(need));
-            self.descriptions.push(Box::new(move || describe(Draft::for_admins(stringify!($method), &path))));
+            self.descriptions.push(Box::new(move || describe(DraftOperation::for_admins(stringify!($method), &path))));
             self
         }
     )*};
@@ -117,9 +117,9 @@ impl Routes {
         self,
         handler: impl Endpoint<T>,
         need: Need,
-        describe: impl Fn(Draft) -> Operation + Copy + 'static,
+        describe: impl Fn(DraftOperation) -> Operation + Copy + 'static,
     ) -> Routes {
-        let alias = move |op| describe(op).about("Equivalent to PUT.");
+        let alias = move |op| describe(op).summary("Equivalent to PUT.");
         self.put(handler.clone(), need, describe).patch(handler, need, alias)
     }
 
@@ -138,6 +138,6 @@ pub(in crate::http) fn operations() -> Vec<Operation> {
 }
 
 /// Describes a change to an existing object that has no request body, and returns at most a receipt.
-pub(super) fn action(summary: &'static str) -> impl Fn(Draft) -> Operation {
-    move |op| op.about(summary).fails(&[404]).done()
+pub(super) fn action(summary: &'static str) -> impl Fn(DraftOperation) -> Operation {
+    move |op| op.summary(summary).errors(&[404]).empty_or_receipt()
 }

@@ -11,14 +11,14 @@ use symbolon_core::apps::saml::{
     CertificateStep, CreateSamlCertificate, DeleteSamlCertificate, MarkCertificateCompromised, SetAppCertificate,
     attribute_warnings,
 };
-use symbolon_core::ask::Refusal;
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{AppCertificates, Client, SamlCertificate, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
 use super::routing::{Need, Routes, action};
-use super::{Admin, change, done, not_found, with_receipt};
-use crate::http::middleware::read::{Named, Params, Wait};
+use super::{Admin, apply_change, change, not_found, with_receipt};
+use crate::http::middleware::read::{Params, PathParams, Wait};
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 use crate::recipes::protocols::merge_metadata;
@@ -29,11 +29,11 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/saml-certificates")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists the SAML certificates, with the apps that use them.")
+            op.summary("Lists the SAML certificates, with the apps that use them.")
                 .paged("certificates", response::<SamlCertificateInfo>())
         })
         .post(create, Need::CHANGE, |op| {
-            op.about("Creates a SAML certificate. New apps use it, and existing apps keep theirs.")
+            op.summary("Creates a SAML certificate. New apps use it, and existing apps keep theirs.")
                 .with_receipt(201, response::<SamlCertificateInfo>())
         })
         .at("/api/admin/saml-certificates/{id}")
@@ -108,44 +108,46 @@ async fn create(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<
 async fn remove(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, DeleteSamlCertificate { id }, &wait).await
+    apply_change(&app, admin, DeleteSamlCertificate { id }, &wait).await
 }
 
 async fn mark_compromised(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(id): Named,
+    PathParams(id): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, MarkCertificateCompromised { id }, &wait).await
+    apply_change(&app, admin, MarkCertificateCompromised { id }, &wait).await
 }
 
 async fn publish(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((id, certificate)): Named<(String, String)>,
+    PathParams((id, certificate)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Publish }, &wait).await
+    apply_change(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Publish }, &wait).await
 }
 
 async fn activate(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((id, certificate)): Named<(String, String)>,
+    PathParams((id, certificate)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Activate }, &wait).await
+    apply_change(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Activate }, &wait)
+        .await
 }
 
 async fn unpublish(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((id, certificate)): Named<(String, String)>,
+    PathParams((id, certificate)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Unpublish }, &wait).await
+    apply_change(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Unpublish }, &wait)
+        .await
 }

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use symbolon_api::sessions::{AuthorizedApp, BrowserSession, RevokedSessions, SessionList};
-use symbolon_core::admin::{EndAppAccess, EndEverything, EndListedSession, EndSession, EndSessions};
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::admin::{EndAppAccess, EndListedSession, EndSession, EndSessions, RevokeEverything};
+use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED};
 
 use super::routing::{Need, Routes, action};
-use super::users::meant;
-use super::{Admin, change, done, not_found, receipt_alone, with_receipt};
+use super::users::resolve_user;
+use super::{Admin, apply_change, change, not_found, receipt_response, with_receipt};
 use crate::http::login::browsers;
 use crate::http::login::session::session_id;
-use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::read::{Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -24,15 +24,17 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/sessions")
         .delete(end_everything, Need::CHANGE, |op| {
-            op.about("Revokes all sessions and tokens of all users, and rotates the wrapping keys.")
+            op.summary("Revokes all sessions and tokens of all users, and rotates the wrapping keys.")
                 .with_receipt(200, response::<RevokedSessions>())
         })
         .at("/api/admin/sessions/{sid}")
-        .delete(end_one, Need::CHANGE, |op| op.about("Ends a session by its ID (32 hexadecimal digits).").done())
+        .delete(end_one, Need::CHANGE, |op| {
+            op.summary("Ends a session by its ID (32 hexadecimal digits).").empty_or_receipt()
+        })
         .at("/api/admin/users/{user}/sessions")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists a user's browser sessions and the apps that have access to the account.")
-                .fails(&[404])
+            op.summary("Lists a user's browser sessions and the apps that have access to the account.")
+                .errors(&[404])
                 .returns::<SessionList>(200)
         })
         .delete(end_all, Need::CHANGE, action("Ends all sessions of a user."))
@@ -42,8 +44,8 @@ pub(super) fn routes() -> Routes {
         .delete(remove_access, Need::CHANGE, action("Revokes an app's access to a user's account."))
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
-    let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
+async fn list(State(app): State<Arc<App>>, _: Admin, PathParams(user): PathParams) -> Result<Response, ApiError> {
+    let (user, view, now) = (resolve_user(&app, user), app.handle.view(), app.now());
     view.user(&user).ok_or_else(|| not_found("user", &user))?;
     let sessions: Vec<_> = view.sessions_of(&user, now).iter().map(render_session).collect();
     let apps = view.apps_of(&user, now).iter().map(render_app).collect();
@@ -78,60 +80,61 @@ async fn end_everything(
     admin: Admin,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let (administrators, receipt) = change(&app, admin, EndEverything, &wait.or_soon()).await?;
+    let (administrators, receipt) = change(&app, admin, RevokeEverything, &wait.or_brief()).await?;
     Ok(with_receipt(RevokedSessions { administrators }, &receipt))
 }
 
 async fn end_one(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(sid): Named,
+    PathParams(sid): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let sid = id_in(&sid)?;
-    let response = done(&app, admin, EndSession { sid, expires: None }, &wait).await?;
-    app.tell_apps(sid);
+    let sid = parse_session_id(&sid)?;
+    let response = apply_change(&app, admin, EndSession { sid, expires: None }, &wait).await?;
+    app.notify_logout(sid);
     Ok(response)
 }
 
 async fn end_listed(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((user, sid)): Named<(String, String)>,
+    PathParams((user, sid)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let sid = id_in(&sid)?;
-    let response = done(&app, admin, EndListedSession { user: meant(&app, user), sid }, &wait.or_soon()).await?;
-    app.tell_apps(sid);
+    let sid = parse_session_id(&sid)?;
+    let response =
+        apply_change(&app, admin, EndListedSession { user: resolve_user(&app, user), sid }, &wait.or_brief()).await?;
+    app.notify_logout(sid);
     Ok(response)
 }
 
-fn id_in(path: &str) -> Result<[u8; 16], ApiError> {
+fn parse_session_id(path: &str) -> Result<[u8; 16], ApiError> {
     session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session ID must be 32 hexadecimal digits"))
 }
 
 async fn end_all(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(user): Named,
+    PathParams(user): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let (user, wait) = (meant(&app, user), wait.or_soon());
+    let (user, wait) = (resolve_user(&app, user), wait.or_brief());
     let ((), receipt) = change(&app, admin, EndSessions { user: user.clone() }, &wait).await?;
-    app.tell_all_apps(&user);
+    app.notify_user_logout(&user);
     // This is not an error, because the user may have been added on a node whose changes have not arrived yet.
     let is_unknown = app.handle.view().user(&user).is_none();
     let warning = is_unknown.then(|| format!("this node has no user named {user:?}: check the spelling"));
-    Ok(receipt_alone(&receipt, &wait, warning))
+    Ok(receipt_response(&receipt, &wait, warning))
 }
 
 async fn remove_access(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((user, client)): Named<(String, String)>,
+    PathParams((user, client)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let (user, wait) = (meant(&app, user), wait.or_soon());
+    let (user, wait) = (resolve_user(&app, user), wait.or_brief());
     app.handle.view().user(&user).ok_or_else(|| not_found("user", &user))?;
-    done(&app, admin, EndAppAccess(TakeBack { user, client }), &wait).await
+    apply_change(&app, admin, EndAppAccess(RevokeConsent { user, client }), &wait).await
 }

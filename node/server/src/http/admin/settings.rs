@@ -9,17 +9,17 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
-use symbolon_core::admin::{Editable, RemoveSettings, SaveSettings, SectionUpdate};
-use symbolon_core::ask::{Receipt, Refusal, Unavailable};
+use symbolon_core::admin::{EditTarget, RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::fault::Invalid;
+use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{GeneralSection, SectionName, View};
 
-use super::conditional::{atomically, tagged};
+use super::conditional::{atomically, with_etag};
 use super::routing::{Need, Routes};
-use super::{Admin, change, not_found, policies, receipt_alone, with_receipt};
-use crate::http::middleware::read::{self, Named, Params, Wait};
+use super::{Admin, change, not_found, policies, receipt_response, with_receipt};
+use crate::http::middleware::read::{self, Params, PathParams, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::openapi::{Draft, response};
+use crate::http::openapi::{DraftOperation, response};
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode};
 
@@ -30,30 +30,32 @@ pub(super) const MAX_BODY_BYTES: usize = 256 << 10;
 
 pub(super) fn routes() -> Routes {
     let saves = |summary| {
-        move |op: Draft| {
-            op.about(summary)
+        move |op: DraftOperation| {
+            op.summary(summary)
                 .body::<SettingsBody>(json!({ "values": { "name": "Example Org" } }))
-                .fails(&[404, 409])
+                .errors(&[404, 409])
                 .with_receipt(200, response::<SettingsSection>())
         }
     };
     Routes::new()
         .at("/api/admin/settings")
         .get(list, Need::VIEW, |op| {
-            op.about("Lists the settings that apply on this node, without secrets.").returns::<SettingsList>(200)
+            op.summary("Lists the settings that apply on this node, without secrets.").returns::<SettingsList>(200)
         })
         .at("/api/admin/settings/adopt")
         .post(adopt, Need::ALL_SECTIONS, |op| {
-            op.about("Copies sections of this node's configuration into the cluster.")
+            op.summary("Copies sections of this node's configuration into the cluster.")
                 .body::<AdoptBody>(json!({ "sections": ["mail"] }))
-                .fails(&[409])
+                .errors(&[409])
                 .with_receipt(200, response::<SettingsList>())
         })
         .at("/api/admin/settings/{section}")
         .get(show, Need::VIEW, |op| {
-            op.about("Returns a section, such as `mail`, `policies`, `keycloak` or `upstream.NAME`, without secrets.")
-                .fails(&[404])
-                .returns::<SettingsSection>(200)
+            op.summary(
+                "Returns a section, such as `mail`, `policies`, `keycloak` or `upstream.NAME`, without secrets.",
+            )
+            .errors(&[404])
+            .returns::<SettingsSection>(200)
         })
         .put(
             write,
@@ -62,9 +64,9 @@ pub(super) fn routes() -> Routes {
         )
         .patch(write, Need::SECTION, saves("Changes the specified keys of a section on all nodes."))
         .delete(delete, Need::SECTION, |op| {
-            op.about("Removes a section. Removing a provider or the directory signs out all of its users.")
-                .fails(&[404, 409])
-                .done()
+            op.summary("Removes a section. Removing a provider or the directory signs out all of its users.")
+                .errors(&[404, 409])
+                .empty_or_receipt()
         })
 }
 
@@ -95,8 +97,8 @@ pub(in crate::http) fn section(app: &App, name: &str) -> Result<SettingsSection,
 }
 
 /// The object that a section's name refers to.
-pub(super) fn object(name: &str) -> Result<Editable, ApiError> {
-    if name == policies::SECTION { Ok(Editable::Policies) } else { section_name(name).map(Editable::Section) }
+pub(super) fn object(name: &str) -> Result<EditTarget, ApiError> {
+    if name == policies::SECTION { Ok(EditTarget::Policies) } else { section_name(name).map(EditTarget::Section) }
 }
 
 /// Like [`section`], for a given state.
@@ -150,7 +152,7 @@ pub(in crate::http) async fn remove(app: &App, admin: Admin, name: &str, wait: &
     if app.handle.view().is_overridden(&section) && app.handle.view().section(&section).is_none() {
         return Err(overridden());
     }
-    Ok(change(app, admin, RemoveSettings { section }, &wait.or_soon()).await?.1)
+    Ok(change(app, admin, RemoveSettings { section }, &wait.or_brief()).await?.1)
 }
 
 async fn save_all(
@@ -160,7 +162,7 @@ async fn save_all(
     same_users: bool,
     wait: &Wait,
 ) -> Result<Receipt, ApiError> {
-    let saved = change(app, admin, SaveSettings { updates, same_users }, &wait.or_soon()).await;
+    let saved = change(app, admin, SaveSettings { updates, same_users }, &wait.or_brief()).await;
     saved.map(|((), receipt)| receipt).map_err(|error| {
         let code = match error.message.split_once(": ").map(|(field, _)| field) {
             Some(SaveSettings::UNCONFIRMED) => "same_users_required",
@@ -189,16 +191,16 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
         .into_response()
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
-    Ok(tagged(&view, &object(&name)?, section_in(&app, &view, &name)?))
+    Ok(with_etag(&view, &object(&name)?, section_in(&app, &view, &name)?))
 }
 
 async fn write(
     State(app): State<Arc<App>>,
     admin: Admin,
     method: Method,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
     LargeJson(body): LargeJson<SettingsBody>,
 ) -> Result<Response, ApiError> {
@@ -210,11 +212,11 @@ async fn write(
 async fn delete(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     let receipt = remove(&app, admin, &name, &wait).await?;
-    Ok(receipt_alone(&receipt, &wait, None))
+    Ok(receipt_response(&receipt, &wait, None))
 }
 
 /// Copies sections of this node's configuration into the cluster.
@@ -239,7 +241,7 @@ async fn adopt(
     let tightened = policies::file_values(&app.handle.view());
     if names.iter().any(|name| name == policies::SECTION) && !tightened.is_empty() {
         let save = |admin, view: Arc<View>| policies::save(&app, admin, policies::file_values(&view), false, &wait);
-        receipt = atomically(&app, admin, Editable::Policies, save).await?;
+        receipt = atomically(&app, admin, EditTarget::Policies, save).await?;
     }
     let sections = names.iter().map(|name| section(&app, name)).collect::<Result<_, _>>()?;
     Ok(with_receipt(SettingsList { sections, cluster_secrets: app.settings.cluster_secrets() }, &receipt))

@@ -12,7 +12,7 @@ use symbolon_core::uri;
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::config::{DirectorySettings, MailSettings};
-use crate::http::pages::mails::{About, Recipient};
+use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{App, ops};
 use crate::net::{fetch, urls};
 use crate::runtime::ports::ProbeReport;
@@ -111,7 +111,7 @@ async fn check_mail(app: &App, mail: &MailSettings, to: Option<String>) -> Resul
         None => Ok(VALID.to_owned()),
     });
     if let Some(to) = to.filter(|_| !report.has_failed) {
-        let message = app.compose(Recipient { user: String::new(), email: to.clone() }, "", &About::Test);
+        let message = app.compose(Recipient { user: String::new(), email: to.clone() }, "", &MailKind::Test);
         let sent = match relay {
             Some(relay) => relay.send(message.into()).await,
             None => app.mailer.try_once(message).await,

@@ -17,12 +17,12 @@ use super::routing::{Need, Routes};
 use super::settings::{self, LargeJson};
 use super::settings_probe::{self, ProbeRequest};
 use super::{Admin, policies};
-use crate::cluster::members::Silence;
-use crate::http::middleware::read::Named;
+use crate::cluster::members::PeerQueryError;
+use crate::http::middleware::read::PathParams;
 use crate::http::middleware::reply::to_json;
 use crate::http::peer::query::settings_test::KIND;
 use crate::http::{ApiError, App};
-use crate::mail::message::is_address;
+use crate::mail::message::is_email_address;
 use crate::runtime::ports::ProbeReport;
 use crate::settings::Mode;
 
@@ -33,9 +33,9 @@ const MAX_USER_BYTES: usize = 256;
 
 pub(super) fn routes() -> Routes {
     Routes::new().at("/api/admin/settings/{section}/test").post(handle, Need::SECTION, |op| {
-        op.about("Tests changes to a section on every node, without saving them.")
+        op.summary("Tests changes to a section on every node, without saving them.")
             .body::<SettingsTestBody>(json!({ "values": { "name": "Example Org" } }))
-            .fails(&[404])
+            .errors(&[404])
             .returns::<SettingsTestResult>(200)
     })
 }
@@ -43,7 +43,7 @@ pub(super) fn routes() -> Routes {
 async fn handle(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(section): Named,
+    PathParams(section): PathParams,
     LargeJson(body): LargeJson<SettingsTestBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
     Ok(to_json(test(&app, admin, &section, body).await?))
@@ -98,7 +98,7 @@ pub(in crate::http) async fn test(
 fn check_options(section: &str, to: Option<&str>, user: Option<&str>) -> Result<(), ApiError> {
     let problem = match (to, user) {
         (Some(_), _) if section != "mail" => "to: a test email can be sent only for the section mail".to_owned(),
-        (Some(to), _) if !is_address(to) => {
+        (Some(to), _) if !is_email_address(to) => {
             format!("to: {to:?} is not a valid email address; use an address such as eva@example.org")
         }
         (_, Some(_)) if section != "directory" => {
@@ -121,23 +121,23 @@ async fn test_member(
     // An older build would reject a large query before it reads the kind, and has no use for the secrets in it.
     let view = app.members.view();
     if view.nodes.get(&member).is_some_and(|record| !record.capabilities.contains(&capability)) {
-        return result(&app, member, Err(Silence::Older));
+        return result(&app, member, Err(PeerQueryError::Older));
     }
     let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.ask(member, KIND, &question)).await;
-    let late = |_| Err(Silence::Lost(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())));
+    let late = |_| Err(PeerQueryError::Lost(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())));
     let report = answer.unwrap_or_else(late).and_then(|answer| {
         serde_json::from_slice(&answer)
-            .map_err(|problem| Silence::Refused(format!("the node's response is invalid: {problem}")))
+            .map_err(|problem| PeerQueryError::Refused(format!("the node's response is invalid: {problem}")))
     });
     result(&app, member, report)
 }
 
-fn result(app: &App, node: NodeId, report: Result<ProbeReport, Silence>) -> NodeTestResult {
+fn result(app: &App, node: NodeId, report: Result<ProbeReport, PeerQueryError>) -> NodeTestResult {
     let (status, detail) = match report {
         Ok(ProbeReport { has_failed, lines }) => (if has_failed { "failed" } else { "passed" }, lines.join("\n")),
-        Err(Silence::Refused(problem)) => ("failed", problem),
-        Err(Silence::Lost(problem)) => ("unreachable", problem),
-        Err(Silence::Older) => {
+        Err(PeerQueryError::Refused(problem)) => ("failed", problem),
+        Err(PeerQueryError::Lost(problem)) => ("unreachable", problem),
+        Err(PeerQueryError::Older) => {
             ("unsupported", "the node runs an older version that ignores cluster settings: upgrade it".to_owned())
         }
     };

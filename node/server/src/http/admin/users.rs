@@ -1,4 +1,4 @@
-//! Users: their profiles, passwords, status and memberships.
+//! Admin routes for users: their profiles, passwords, status and group memberships.
 
 use std::sync::Arc;
 
@@ -8,27 +8,27 @@ use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::admin::{
-    AddUser, DeleteUser, EditUser, Editable, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
+    AddUser, DeleteUser, EditTarget, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
 };
-use symbolon_core::ask::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::login::foreign_hash;
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, RecordInvitation, Weakness};
+use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{InvitationDelivery, Namespace, Permission, Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::conditional::tagged;
+use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::Page;
 use super::read_only::ReadOnly;
 use super::routing::{Need, Routes, action};
-use super::{Admin, change, done, not_found, receipt_alone, with_warning};
+use super::{Admin, apply_change, change, not_found, receipt_response, with_warning};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
-use crate::http::openapi::{Draft, a, response};
+use crate::http::openapi::{DraftOperation, response, schema_ref};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly {
@@ -50,33 +50,37 @@ const READ_ONLY: ReadOnly = ReadOnly {
 };
 
 pub(super) fn routes() -> Routes {
-    let creates_link = |op: Draft| {
-        op.asks(&[("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false))])
-            .fails(&[404, 502])
+    let creates_link = |op: DraftOperation| {
+        op.query(&[("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false))])
+            .errors(&[404, 502])
             .returns::<PasswordLink>(201)
     };
     Routes::new()
         .at("/api/admin/users")
-        .get(list, Need::VIEW_USERS, |op| op.about("Lists users.").paged("users", a("User")))
+        .get(list, Need::VIEW_USERS, |op| op.summary("Lists users.").paged("users", schema_ref("User")))
         .post(add, Need::CHANGE, |op| {
-            op.about("Creates a user with a password or an Argon2id password hash.")
-                .json(a("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
-                .fails(&[404, 409])
+            op.summary("Creates a user with a password or an Argon2id password hash.")
+                .json(schema_ref("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
+                .errors(&[404, 409])
                 .with_receipt(201, response::<CreatedUser>())
         })
         .at("/api/admin/users/{name}")
-        .get(show, Need::VIEW_USERS, |op| op.about("Returns a user.").fails(&[404]).gives(200, a("User")))
+        .get(show, Need::VIEW_USERS, |op| {
+            op.summary("Returns a user.").errors(&[404]).responds(200, schema_ref("User"))
+        })
         .put_and_patch(edit, Need::CHANGE, |op| {
-            op.about(
+            op.summary(
                 "Updates the specified fields. A `null` value removes a field. `groups` replaces all memberships. \
                  A different password ends all of the user's sessions.",
             )
-            .json(a("UserProfile"), json!({ "email": "ada@example.org" }))
-            .fails(&[404])
-            .done()
+            .json(schema_ref("UserProfile"), json!({ "email": "ada@example.org" }))
+            .errors(&[404])
+            .empty_or_receipt()
         })
         .delete(remove, Need::CHANGE, |op| {
-            op.about("Deletes a user, and revokes their sessions and tokens.").fails(&[404, 409]).done()
+            op.summary("Deletes a user, and revokes their sessions and tokens.")
+                .errors(&[404, 409])
+                .empty_or_receipt()
         })
         .at("/api/admin/users/{name}/disabled")
         .put(disable, Need::CHANGE, action("Disables a user, and revokes their sessions and tokens."))
@@ -92,13 +96,13 @@ pub(super) fn routes() -> Routes {
         .delete(leave, Need::CHANGE, action("Removes a user from a group."))
         .at("/api/admin/users/{name}/invitation")
         .post(invite, Need::CREATE_LINKS, move |op| {
-            creates_link(op.about(
+            creates_link(op.summary(
                 "Creates a single-use invitation link, valid for 7 days, that lets a new user set a password.",
             ))
         })
         .at("/api/admin/users/{name}/reset")
         .post(reset, Need::CREATE_LINKS, move |op| {
-            creates_link(op.about(
+            creates_link(op.summary(
                 "Creates a single-use password reset link, valid for one day. The current password remains valid \
                  until the link is used.",
             ))
@@ -153,9 +157,9 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
     })
 }
 
-/// The login name of the user whom a path names, found as at sign-in: by any spelling, or by a verified e-mail address. A name that nobody has stays
-/// as it is.
-pub(super) fn meant(app: &App, typed: String) -> String {
+/// Resolves the name in a path to a username, as sign-in does: by any spelling, or by a verified email address. An
+/// unknown name is returned unchanged.
+pub(super) fn resolve_user(app: &App, typed: String) -> String {
     app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
 }
 
@@ -165,11 +169,11 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     page.respond("users", names.filter_map(|name| render(&view, name)))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
-    let name = meant(&app, name);
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
+    let name = resolve_user(&app, name);
     let view = app.handle.view();
     let user = render(&view, &name).ok_or_else(|| not_found("user", &name))?;
-    Ok(tagged(&view, &Editable::User(name), user))
+    Ok(with_etag(&view, &EditTarget::User(name), user))
 }
 
 async fn add(
@@ -191,19 +195,19 @@ async fn add(
 async fn edit(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
-    let (id, wait) = (meant(&app, name.clone()), wait.or_soon());
+    let (id, wait) = (resolve_user(&app, name.clone()), wait.or_brief());
     let shown = app.handle.view().user_name(&id).to_owned();
     if fields
         .get("username")
         .is_some_and(|other| !other.is_null() && [&name, &id, &shown].iter().all(|own| *other != **own))
     {
-        let right = "username: to rename the user, append /name to this path; to change group memberships, use \
+        let message = "username: to rename the user, append /name to this path; to change group memberships, use \
              /api/admin/users/{name}/groups/{group}";
-        return Err(ApiError::new(400, "invalid", right));
+        return Err(ApiError::new(400, "invalid", message));
     }
     let current = render(&app.handle.view(), &id);
     let outdated = READ_ONLY.take(&mut fields, current.as_ref().map(fields_of).as_ref())?;
@@ -222,7 +226,7 @@ async fn edit(
         warning.into_iter().chain(password_warning(&app, &id, body.password.as_ref().filter(|_| receipt.changed)));
     let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(match outdated {
-        None => receipt_alone(&receipt, &wait, warning),
+        None => receipt_response(&receipt, &wait, warning),
         Some(outdated) => {
             let warnings: Vec<String> = [outdated].into_iter().chain(warning).collect();
             with_warning((), &receipt, Some(warnings.join("; ")))
@@ -233,45 +237,45 @@ async fn edit(
 async fn remove(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let name = meant(&app, name);
-    take_away(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_soon()).await
+    let name = resolve_user(&app, name);
+    reduce_access(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_brief()).await
 }
 
 async fn disable(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let name = meant(&app, name);
-    take_away(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_soon()).await
+    let name = resolve_user(&app, name);
+    reduce_access(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_brief()).await
 }
 
 async fn enable(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetDisabled { name: meant(&app, name), disabled: false }, &wait).await
+    apply_change(&app, admin, SetDisabled { name: resolve_user(&app, name), disabled: false }, &wait).await
 }
 
 async fn reset_factors(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, ResetFactors { name: meant(&app, name) }, &wait.or_soon()).await
+    apply_change(&app, admin, ResetFactors { name: resolve_user(&app, name) }, &wait.or_brief()).await
 }
 
 async fn invite(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(by_mail): Params<LinkQuery>,
 ) -> Result<Response, ApiError> {
     make_link(&app, admin, &name, LinkPurpose::Invitation, &by_mail).await
@@ -280,7 +284,7 @@ async fn invite(
 async fn reset(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Params(by_mail): Params<LinkQuery>,
 ) -> Result<Response, ApiError> {
     make_link(&app, admin, &name, LinkPurpose::Reset, &by_mail).await
@@ -293,8 +297,8 @@ async fn make_link(
     purpose: LinkPurpose,
     by_mail: &LinkQuery,
 ) -> Result<Response, ApiError> {
-    let user = meant(app, name.to_owned());
-    let MadeLink { address, expires, mailed_to } =
+    let user = resolve_user(app, name.to_owned());
+    let IssuedLink { address, expires, mailed_to } =
         link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
     let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to };
     let mut response = (StatusCode::CREATED, to_json(link)).into_response();
@@ -302,22 +306,23 @@ async fn make_link(
     Ok(response)
 }
 
-/// A new link, as its maker gets it.
-pub(in crate::http) struct MadeLink {
+/// A new invitation or reset link, as returned to its creator.
+pub(in crate::http) struct IssuedLink {
     /// `None` if the maker may not see the link.
     pub(in crate::http) address: Option<Zeroizing<String>>,
     pub(in crate::http) expires: Wall,
     pub(in crate::http) mailed_to: Option<String>,
 }
 
-/// Makes a link with which a user sets a password. Whoever sees it can sign in as that user, so helpers see it only if it cannot go by mail.
+/// Creates a link with which a user sets a password. The link grants access to the account, so the help desk sees it
+/// only if it cannot be emailed.
 pub(in crate::http) async fn link_for(
     app: &App,
     admin: Admin,
     user: &str,
     purpose: LinkPurpose,
     by_mail: bool,
-) -> Result<MadeLink, ApiError> {
+) -> Result<IssuedLink, ApiError> {
     let actor = admin.0.clone();
     let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };
     let subject = question().subject();
@@ -331,7 +336,7 @@ pub(in crate::http) async fn link_for(
     let unsent = if by_mail && email.is_some() { InvitationDelivery::Failed } else { InvitationDelivery::Link };
     let mailed_to = match email {
         Some(email) if is_helper => {
-            let sent = app.mail_link_of_helper(question(), &email).await;
+            let sent = app.mail_help_desk_link(question(), &email).await;
             sent.inspect_err(|error| app.note_refusal(&actor, MakeLink::NAME, subject.clone(), &error.message))?;
             Some(email)
         }
@@ -348,39 +353,39 @@ pub(in crate::http) async fn link_for(
             tracing::warn!(error = error.message, "could not add an invitation to the pending invitations");
         }
     }
-    Ok(MadeLink { address, expires: link.expires, mailed_to })
+    Ok(IssuedLink { address, expires: link.expires, mailed_to })
 }
 
 async fn join(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((user, group)): Named<(String, String)>,
+    PathParams((user, group)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let user = meant(&app, user);
+    let user = resolve_user(&app, user);
     let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: true };
     let (receipt, warning) = change_rights(&app, admin, question, &user, &wait).await?;
-    Ok(receipt_alone(&receipt, &wait, warning))
+    Ok(receipt_response(&receipt, &wait, warning))
 }
 
 async fn leave(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named((user, group)): Named<(String, String)>,
+    PathParams((user, group)): PathParams<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let user = meant(&app, user);
+    let user = resolve_user(&app, user);
     let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: false };
-    take_away(&app, admin, question, &user, &wait.or_soon()).await
+    reduce_access(&app, admin, question, &user, &wait.or_brief()).await
 }
 
-/// Asks for a change that takes something away from a user. The answer warns if they were the last administrator.
-async fn take_away<Q>(app: &App, admin: Admin, question: Q, user: &str, wait: &Wait) -> Result<Response, ApiError>
+/// Applies a change that reduces a user's access. The response warns if no administrator remains.
+async fn reduce_access<Q>(app: &App, admin: Admin, question: Q, user: &str, wait: &Wait) -> Result<Response, ApiError>
 where
     Q: Question<Answer = Result<(), Refusal>>,
 {
     let (receipt, warning) = change_rights(app, admin, question, user, wait).await?;
-    Ok(receipt_alone(&receipt, wait, warning))
+    Ok(receipt_response(&receipt, wait, warning))
 }
 
 /// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator

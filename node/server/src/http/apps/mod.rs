@@ -41,7 +41,7 @@ pub(super) fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
     // LDAP clients connect by each node's own name, which the ACME certificate may lack.
     let has_acme =
         protocol != AppProtocol::Ldap && ops::acme(app).is_some_and(|acme| acme.settings.has_acme_issuer());
-    values::authority_in(&app.ca_files.as_ref().filter(|_| sees_node && !has_acme)?.of_authority()?)
+    values::read_private_ca(&app.ca_files.as_ref().filter(|_| sees_node && !has_acme)?.ca_path()?)
 }
 
 /// The values for an app's settings that only a node knows, such as a listener's port or a signing certificate. They

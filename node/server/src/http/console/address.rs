@@ -15,21 +15,21 @@ use symbolon_core::uri;
 use tokio::task::JoinSet;
 
 use super::apps::is_loopback;
-use super::frame::{Frame, Here};
+use super::frame::{Frame, MenuItem};
 use super::{Console, parameter};
-use crate::config::IssuerPlace;
+use crate::config::IssuerLocation;
 use crate::http::App;
 use crate::http::admin::issuer_url;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::render;
-use crate::http::peer::query::issuer::{IssuerAnswer, KIND};
-use crate::i18n::Words;
-use crate::recipes::quote::{Syntax, Within};
-use crate::setup::first_start::{SetupError, meant};
+use crate::http::login::sign_in_pages::render;
+use crate::http::peer::query::issuer::{IssuerResponse, KIND};
+use crate::i18n::SafeHtml;
+use crate::recipes::quote::{QuoteContext, Syntax};
+use crate::setup::first_start::{SetupError, parse_issuer};
 
 pub(super) const PAGE: &str = "/ui/advanced/address";
 /// How long the page waits for each node's issuer setting. Slower nodes are shown without it.
-const PATIENCE: Duration = Duration::from_secs(3);
+const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
     Routes::new().route(PAGE, get(show, Need::VIEW))
@@ -52,7 +52,7 @@ struct AddressPage<'a> {
     only_here: Option<&'a str>,
     /// What was typed as the new address, and what is wrong with it.
     typed: String,
-    problem: Option<Words<'a>>,
+    problem: Option<SafeHtml<'a>>,
     /// The new issuer URL, if the input is valid.
     new: Option<String>,
 }
@@ -62,7 +62,7 @@ struct NodeIssuer {
     /// The HTML id of the node's section on the page.
     mark: String,
     /// The node's issuer setting; `None` if the node did not report it.
-    named: Option<IssuerAnswer>,
+    named: Option<IssuerResponse>,
 }
 
 impl AddressPage<'_> {
@@ -83,14 +83,14 @@ impl NodeIssuer {
         let place = &self.named.as_ref()?.place;
         Some(match &place.variable {
             Some(variable) => format!("{variable}={new}"),
-            None => edit(place, new),
+            None => edit_commands(place, new),
         })
     }
 }
 
 /// Commands that write an address into a configuration file. The address contains no characters that need escaping.
-fn edit(IssuerPlace { file, is_in_file, has_section, .. }: &IssuerPlace, new: &str) -> String {
-    let file = Syntax::Sh.quote(file, Within::Nothing);
+fn edit_commands(IssuerLocation { file, is_in_file, has_section, .. }: &IssuerLocation, new: &str) -> String {
+    let file = Syntax::Sh.quote(file, QuoteContext::Nothing);
     let line = format!("issuer = \"{new}\"");
     let write = match (is_in_file, has_section) {
         (true, _) => format!(r"sed -i '/^\[cluster\]/,/^\[/ s|^ *issuer *=.*|{line}|' {file}"),
@@ -106,7 +106,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let typed = parameter(&query, "new").unwrap_or_default().trim().to_owned();
     let is_plain =
         |address: &String| address.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_[]".contains(&byte));
-    let (new, problem) = match meant(&typed, console.app.over_tls) {
+    let (new, problem) = match parse_issuer(&typed, console.app.over_tls) {
         _ if typed.is_empty() => (None, None),
         Ok(new) if is_plain(&new) => (Some(new), None),
         Err(SetupError::Insecure) => (None, Some(text.setup.insecure())),
@@ -115,7 +115,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let providers = view.upstreams().map(|one| if one.title.is_empty() { &one.name } else { &one.title });
     let issuer = view.config.issuer.as_str();
     render(&AddressPage {
-        frame: console.frame(Here::Advanced, &query),
+        frame: console.frame(MenuItem::Advanced, &query),
         issuer,
         host: uri::host(issuer),
         issuer_node: issuer_url::single_point_of_failure(&view),
@@ -131,23 +131,23 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 
 /// All nodes by name, each with the issuer setting that it reports.
 async fn nodes(app: &Arc<App>) -> Vec<NodeIssuer> {
-    let mut asked = JoinSet::new();
+    let mut tasks = JoinSet::new();
     for node in app.members.others() {
         let app = app.clone();
-        asked.spawn(async move {
-            let told = tokio::time::timeout(PATIENCE, app.members.ask(node, KIND, &[])).await;
-            (node, told.ok().and_then(Result::ok).and_then(|answer| serde_json::from_slice(&answer).ok()))
+        tasks.spawn(async move {
+            let responses = tokio::time::timeout(NODE_TIMEOUT, app.members.ask(node, KIND, &[])).await;
+            (node, responses.ok().and_then(Result::ok).and_then(|answer| serde_json::from_slice(&answer).ok()))
         });
     }
     let view = app.handle.view();
-    let mut told: BTreeMap<NodeId, Option<IssuerAnswer>> =
-        BTreeMap::from([(view.identity.node, Some(IssuerAnswer::here(app)))]);
+    let mut responses: BTreeMap<NodeId, Option<IssuerResponse>> =
+        BTreeMap::from([(view.identity.node, Some(IssuerResponse::local(app)))]);
     // The tasks do not panic, so all answers arrive here.
-    while let Some(answer) = asked.join_next().await {
-        told.extend(answer);
+    while let Some(answer) = tasks.join_next().await {
+        responses.extend(answer);
     }
     let name = |id: NodeId| view.nodes.get(&id).map_or_else(|| id.to_string(), |node| node.name.to_string());
-    let mut nodes: Vec<NodeIssuer> = told
+    let mut nodes: Vec<NodeIssuer> = responses
         .into_iter()
         .map(|(id, named)| NodeIssuer { name: name(id), mark: format!("node-{id}"), named })
         .collect();

@@ -6,18 +6,18 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_api::api_tokens::NewApiToken;
 use symbolon_core::admin::{RevokeApiToken, TransferApiToken};
-use symbolon_core::ask::Actor;
+use symbolon_core::request::Actor;
 use symbolon_core::state::{ApiToken, RoleStatus, TokenGrant, TokenRole, TokenStatus, View};
 
 use super::Console;
-use super::frame::{Frame, Here};
-use super::question::QuestionPage;
+use super::confirmation::ConfirmActionPage;
+use super::frame::{Frame, MenuItem};
 use crate::http::admin::token_creation;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::Basis;
-use crate::http::login::people::{again, render, stop};
-use crate::http::middleware::read::{self, Named, Wait};
-use crate::i18n::{Texts, Words};
+use crate::http::edit_form::FormBaseline;
+use crate::http::login::sign_in_pages::{problem_page, reject_form, render};
+use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::i18n::{SafeHtml, Texts};
 
 const LIST: &str = "/ui/settings/tokens";
 const DEFAULT_DAYS: &str = "90";
@@ -44,10 +44,10 @@ struct ListPage<'a> {
 struct TokenRow<'a> {
     id: &'a str,
     token: &'a ApiToken,
-    role: Words<'a>,
-    grants: Words<'a>,
+    role: SafeHtml<'a>,
+    grants: SafeHtml<'a>,
     /// The style and the text of the status.
-    badge: (&'static str, Words<'a>),
+    badge: (&'static str, SafeHtml<'a>),
     is_active: bool,
 }
 
@@ -66,8 +66,8 @@ struct NewPage<'a> {
 /// A radio button or a checkbox.
 struct Choice<'a> {
     value: &'static str,
-    label: Words<'a>,
-    help: Words<'a>,
+    label: SafeHtml<'a>,
+    help: SafeHtml<'a>,
     is_chosen: bool,
 }
 
@@ -100,7 +100,7 @@ impl NewPage<'_> {
 }
 
 /// The label and the explanation of a role.
-pub(super) fn role_texts(texts: &Texts, role: TokenRole) -> (Words<'_>, Words<'_>) {
+pub(super) fn role_texts(texts: &Texts, role: TokenRole) -> (SafeHtml<'_>, SafeHtml<'_>) {
     let text = &texts.api_tokens;
     match role {
         TokenRole::Admin => (text.admin(), text.admin_help()),
@@ -110,7 +110,7 @@ pub(super) fn role_texts(texts: &Texts, role: TokenRole) -> (Words<'_>, Words<'_
 }
 
 /// The label and the explanation of a grant.
-pub(super) fn grant_texts(texts: &Texts, grant: TokenGrant) -> (Words<'_>, Words<'_>) {
+pub(super) fn grant_texts(texts: &Texts, grant: TokenGrant) -> (SafeHtml<'_>, SafeHtml<'_>) {
     let text = &texts.api_tokens;
     match grant {
         TokenGrant::Nodes => (text.nodes(), text.nodes_help()),
@@ -128,7 +128,7 @@ fn row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) 
         TokenStatus::Expired => ("off", text.expired()),
         TokenStatus::Revoked => ("off", text.revoked()),
     };
-    let grants = Words::joined(token.grants.iter().map(|grant| grant_texts(texts, *grant).0), ", ");
+    let grants = SafeHtml::join(token.grants.iter().map(|grant| grant_texts(texts, *grant).0), ", ");
     let is_active = status == TokenStatus::Active;
     Some(TokenRow { id, token, role: role_texts(texts, token.role).0, grants, badge, is_active })
 }
@@ -138,7 +138,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let mut tokens: Vec<_> =
         view.all::<ApiToken>("").filter_map(|(id, token)| row(&console, &view, id, token)).collect();
     tokens.sort_by_key(|row| (!row.is_active, row.token.name.to_lowercase()));
-    render(&ListPage { frame: console.frame(Here::Settings, &query.unwrap_or_default()), tokens })
+    render(&ListPage { frame: console.frame(MenuItem::Settings, &query.unwrap_or_default()), tokens })
 }
 
 /// The form for a new token, with a role and grants selected.
@@ -147,7 +147,7 @@ fn new_page<'a>(console: &'a Console, role: &str, grants: &[&str]) -> NewPage<'a
     let choice = |value, (label, help), is_chosen| Choice { value, label, help, is_chosen };
     let roles = TokenRole::ALL.map(|one| choice(one.name(), role_texts(texts, one), one.name() == role));
     let grants = TokenGrant::ALL.map(|one| choice(one.name(), grant_texts(texts, one), grants.contains(&one.name())));
-    let frame = console.frame(Here::Settings, "");
+    let frame = console.frame(MenuItem::Settings, "");
     NewPage {
         frame,
         name: "",
@@ -181,26 +181,26 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
     };
     Ok(match created {
         Ok((created, _)) => {
-            let (frame, issuer) = (console.frame(Here::Settings, ""), console.view().config.issuer.clone());
+            let (frame, issuer) = (console.frame(MenuItem::Settings, ""), console.view().config.issuer.clone());
             render(&CreatedPage { frame, name, token: &created.token, issuer })
         }
-        Err(problem) => again(&NewPage { name, days, problem, ..new_page(&console, role, &grants) }),
+        Err(problem) => reject_form(&NewPage { name, days, problem, ..new_page(&console, role, &grants) }),
     })
 }
 
 fn find(console: &Console, id: &str) -> Result<ApiToken, Response> {
     console.view().get::<ApiToken>(id).cloned().ok_or_else(|| {
         let (app, text) = (&console.app, &console.app.text.problem);
-        stop(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at(LIST)))
+        problem_page(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at(LIST)))
     })
 }
 
-fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<QuestionPage<'a>, Response> {
+fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     let (token, text, site) = (find(console, id)?, &console.app.text.api_tokens, console.app.site());
-    Ok(QuestionPage {
+    Ok(ConfirmActionPage {
         warning: None,
-        basis: Basis::default(),
-        frame: console.frame(Here::Settings, ""),
+        basis: FormBaseline::default(),
+        frame: console.frame(MenuItem::Settings, ""),
         headline: text.revoke_question(&token.name),
         points: vec![text.revoke_lead()],
         last: console.app.text.person_questions.final_end(),
@@ -212,27 +212,27 @@ fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Resul
     })
 }
 
-async fn confirm_revocation(console: Console, Named(id): Named) -> Result<Response, Response> {
+async fn confirm_revocation(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
     Ok(render(&revocation_page(&console, &id, String::new())?))
 }
 
-async fn revoke(console: Console, Named(id): Named) -> Result<Response, Response> {
+async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
     Ok(match console.change(RevokeApiToken { id: id.clone() }, &Wait::default()).await {
         Ok(((), receipt)) => console.done(LIST, "token-revoked", &receipt),
-        Err(error) => again(&revocation_page(&console, &id, error.message)?),
+        Err(error) => reject_form(&revocation_page(&console, &id, error.message)?),
     })
 }
 
 fn transfer_page<'a>(console: &Console, id: &'a str) -> Result<TransferPage<'a>, Response> {
-    let (frame, token) = (console.frame(Here::Settings, ""), find(console, id)?);
+    let (frame, token) = (console.frame(MenuItem::Settings, ""), find(console, id)?);
     Ok(TransferPage { frame, id, token, owner: "", problem: String::new() })
 }
 
-async fn choose_owner(console: Console, Named(id): Named) -> Result<Response, Response> {
+async fn choose_owner(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
     Ok(render(&transfer_page(&console, &id)?))
 }
 
-async fn transfer(console: Console, Named(id): Named, request: Request) -> Result<Response, Response> {
+async fn transfer(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let typed = form.get("owner").unwrap_or_default().trim();
     let owner = console.view().find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
@@ -241,13 +241,13 @@ async fn transfer(console: Console, Named(id): Named, request: Request) -> Resul
         Ok(((), receipt)) => console.done(LIST, "saved", &receipt),
         Err(error) => {
             let problem = error.message.trim_start_matches("owner: ").to_owned();
-            again(&TransferPage { owner: typed, problem, ..transfer_page(&console, &id)? })
+            reject_form(&TransferPage { owner: typed, problem, ..transfer_page(&console, &id)? })
         }
     })
 }
 
 /// The warning that disabling or deleting a user revokes their tokens, if they have any.
-pub(super) fn owner_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<Words<'a>> {
+pub(super) fn owner_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
     let names: Vec<&str> = view.tokens_of(user, console.app.now()).map(|(_, token)| token.name.as_str()).collect();
     let text = &console.app.text.api_tokens;
     (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().at(LIST)))

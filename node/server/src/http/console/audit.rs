@@ -10,23 +10,23 @@ use serde_json::Value;
 use symbolon_api::audit::{AuditGap, GapKind};
 use symbolon_core::time::Wall;
 
-use super::frame::{Frame, Here};
-use super::line::{AuditRow, Teller};
-use super::people::why::find_app;
-use super::people::{UserMatch, meant};
+use super::audit_format::{AuditFormatter, AuditRow};
+use super::frame::{Frame, MenuItem};
+use super::users::why::find_app;
+use super::users::{UserMatch, match_user};
 use super::{Console, browser_zone, parameter};
 use crate::date::{DateError, Zone, iso_date, time_of_day};
-use crate::http::account::day;
-use crate::http::admin::trail::MAX_LINES;
-use crate::http::admin::trails::{self, TrailRequest, Trails};
+use crate::http::account::format_date;
+use crate::http::admin::audit_log::MAX_LINES;
+use crate::http::admin::cluster_audit::{self, AuditRequest, MergedAuditLog};
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::render;
-use crate::i18n::{Texts, Words};
+use crate::http::login::sign_in_pages::render;
+use crate::i18n::{SafeHtml, Texts};
 
 /// The number of lines on a page, unless the query string asks for more.
-const LINES: usize = 100;
+const DEFAULT_PAGE_SIZE: usize = 100;
 /// The most lines on a page. More would not fit into one node's answer.
-const MOST_LINES: usize = 200;
+const MAX_PAGE_SIZE: usize = 200;
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/audit", get(list, Need::VIEW))
@@ -62,11 +62,11 @@ impl AuditPage {
 struct Day {
     /// Such as `2026-12-17`.
     date: String,
-    title: Words<'static>,
+    title: SafeHtml<'static>,
     lines: Vec<AuditRow>,
 }
 
-/// What somebody looks for.
+/// The search criteria of the audit page.
 #[derive(Clone)]
 pub(super) struct AuditFilter {
     /// A text that the subject of a line must contain.
@@ -131,7 +131,7 @@ impl AuditFilter {
     /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::problem).
     pub(super) fn read(query: &str, zone: &Zone) -> AuditFilter {
         let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
-        let limit = word("lines").parse().unwrap_or(LINES).clamp(1, MOST_LINES);
+        let limit = word("lines").parse().unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
         let before = AuditCursor::parse(&word("before"));
         let since = DateField::parse(word("since"), zone, invalid_start);
         let mut until = DateField::parse(word("until"), zone, invalid_end);
@@ -158,24 +158,24 @@ impl AuditFilter {
 
     /// This filter from a cursor on, with the largest page size.
     pub(super) fn pages_from(self, before: Option<AuditCursor>) -> AuditFilter {
-        AuditFilter { limit: MOST_LINES, before, ..self }
+        AuditFilter { limit: MAX_PAGE_SIZE, before, ..self }
     }
 
     /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
-    pub(super) async fn find(&self, console: &Console) -> Option<Trails> {
-        let (app, wanted) = (&console.app, self.wanted(console));
+    pub(super) async fn find(&self, console: &Console) -> Option<MergedAuditLog> {
+        let (app, wanted) = (&console.app, self.to_request(console));
         let wanted = wanted.with_users(app, None).await;
         match self.node.as_str() {
-            "" => Some(trails::all(app, wanted).await),
-            node => trails::one(app, node, wanted).await,
+            "" => Some(cluster_audit::search_all(app, wanted).await),
+            node => cluster_audit::search_one(app, node, wanted).await,
         }
     }
 
-    fn wanted(&self, console: &Console) -> TrailRequest {
+    fn to_request(&self, console: &Console) -> AuditRequest {
         let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
-        let user = |typed: &str| match meant(console, &view, typed) {
+        let user = |typed: &str| match match_user(console, &view, typed) {
             UserMatch::One(user) => user,
-            UserMatch::OneOf(_) | UserMatch::Nobody => typed.to_owned(),
+            UserMatch::Ambiguous(_) | UserMatch::NotFound => typed.to_owned(),
         };
         // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
@@ -191,7 +191,7 @@ impl AuditFilter {
             (who, None) if user(who).contains(' ') && view.user(&user(who)).is_none() => (some(who), None),
             (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
         };
-        TrailRequest {
+        AuditRequest {
             since_ms: self.since.first_ms().unwrap_or(0),
             until_ms: self.before.map(|before| before.at_ms).into_iter().chain(self.until.last_ms()).min(),
             actor,
@@ -200,20 +200,20 @@ impl AuditFilter {
             acting: view.user(&subject).map(|_| format!("user {subject}")),
             subject: some(&subject),
             failures: self.failures,
-            limit: self.asked(),
-            ..TrailRequest::default()
+            limit: self.request_limit(),
+            ..AuditRequest::default()
         }
     }
 
     /// The number of lines to request. It includes lines of earlier pages that share the cursor's timestamp.
-    fn asked(&self) -> usize {
+    fn request_limit(&self) -> usize {
         (self.limit + self.before.map_or(0, |before| before.seen)).min(MAX_LINES)
     }
 
     /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full or the
     /// search was [interrupted](Trails::searched_since_ms).
-    pub(super) fn turn(&self, lines: &mut Vec<Value>, searched_since_ms: Option<i64>) -> Option<AuditCursor> {
-        let is_full = lines.len() >= self.asked();
+    pub(super) fn paginate(&self, lines: &mut Vec<Value>, searched_since_ms: Option<i64>) -> Option<AuditCursor> {
+        let is_full = lines.len() >= self.request_limit();
         let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
         let of_last = lines.iter().filter(|line| line["at_ms"].as_i64() == last).count();
         let at = |line: &Value, before: AuditCursor| line["at_ms"].as_i64() == Some(before.at_ms);
@@ -228,7 +228,7 @@ impl AuditFilter {
     /// The query string for this filter, from a cursor on.
     fn page(&self, before: Option<AuditCursor>) -> String {
         let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
-        let lines = if self.limit == LINES { String::new() } else { self.limit.to_string() };
+        let lines = if self.limit == DEFAULT_PAGE_SIZE { String::new() } else { self.limit.to_string() };
         let failures = if self.failures { "true".to_owned() } else { String::new() };
         let pairs = [
             ("q", &self.subject),
@@ -295,21 +295,23 @@ fn invalid_end(date: &str, error: DateError) -> String {
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let (app, view, zone) = (&console.app, console.view(), browser_zone(&headers));
     let sought = AuditFilter::read(&query.unwrap_or_default(), &zone);
-    let (status, trails) = match sought.problem() {
+    let (status, merged) = match sought.problem() {
         Some(_) => (StatusCode::BAD_REQUEST, None),
         None => (StatusCode::OK, sought.find(&console).await),
     };
-    let Trails { lines: mut told, gaps, searched_since_ms, .. } = trails.unwrap_or_default();
-    let older = sought.turn(&mut told, searched_since_ms).map(|place| sought.page(Some(place)));
-    let frame = console.frame(Here::Audit, "");
-    let teller = Teller { view: &view, text: &app.text, root: &frame.root };
+    let MergedAuditLog { lines: mut entries, gaps, searched_since_ms, .. } = merged.unwrap_or_default();
+    let older = sought.paginate(&mut entries, searched_since_ms).map(|cursor| sought.page(Some(cursor)));
+    let frame = console.frame(MenuItem::Audit, "");
+    let formatter = AuditFormatter { view: &view, text: &app.text, root: &frame.root };
     let mut days: Vec<Day> = Vec::new();
-    for line in told.iter().map(|line| teller.tell_about(line, &sought.subject)) {
+    for line in entries.iter().map(|line| formatter.format_for_search(line, &sought.subject)) {
         let local = zone.local(line.at);
         let date = iso_date(local);
         match days.last_mut() {
             Some(day) if day.date == date => day.lines.push(line),
-            Some(_) | None => days.push(Day { date, title: day(&app.text, local).into_owned(), lines: vec![line] }),
+            Some(_) | None => {
+                days.push(Day { date, title: format_date(&app.text, local).into_owned(), lines: vec![line] })
+            }
         }
     }
     let gaps = gaps.iter().map(|gap| describe_gap(&app.text, &zone, gap)).collect();

@@ -9,22 +9,22 @@ use serde_json::{Value, json};
 use symbolon_api::audit::{AuditGap, GapKind};
 
 use super::audit::{AuditCursor, AuditFilter, describe_gap};
-use super::line::Teller;
-use super::steps::Steps;
+use super::audit_format::AuditFormatter;
+use super::chunked_body::ChunkSource;
 use super::{Console, browser_zone, parameter};
 use crate::date::{Zone, iso_date, time_of_day};
 use crate::http::ApiError;
 use crate::http::console::routing::{Need, Routes, get};
 
 /// The byte order mark, which makes spreadsheets read the file as UTF-8.
-pub(super) const MARK: &str = "\u{feff}";
+pub(super) const BYTE_ORDER_MARK: &str = "\u{feff}";
 /// Spreadsheets treat a cell as a formula if it starts with one of these characters, including the full-width forms.
-const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
+const FORMULA_PREFIXES: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
 /// The characters at which spreadsheets may start a new cell or row.
 const SEPARATORS: [char; 5] = [',', ';', '\t', '\r', '\n'];
 
 /// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
-const WITH_COMMA: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
+const COMMA_LANGUAGES: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/audit/export", get(export, Need::VIEW))
@@ -45,7 +45,7 @@ struct Export {
     zone: Zone,
     format: Format,
     /// The filter for the next page; `None` after the last page.
-    sought: Option<AuditFilter>,
+    filter: Option<AuditFilter>,
     /// The gaps of all pages so far.
     gaps: Vec<AuditGap>,
     has_begun: bool,
@@ -62,35 +62,35 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
     let name = format!("attachment; filename=\"audit-{}.{ending}\"", iso_date(zone.local(console.app.now())));
-    let sought = AuditFilter::read(&query, &zone);
-    if let Some(problem) = sought.problem() {
+    let filter = AuditFilter::read(&query, &zone);
+    if let Some(problem) = filter.problem() {
         return ApiError::new(400, "invalid", problem.to_owned()).into_response();
     }
-    let sought = Some(sought.pages_from(None));
-    let export = Export { console, zone, format, sought, gaps: Vec::new(), has_begun: false };
+    let filter = Some(filter.pages_from(None));
+    let export = Export { console, zone, format, filter, gaps: Vec::new(), has_begun: false };
     let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
     (headers, export.into_body()).into_response()
 }
 
-impl Steps for Export {
+impl ChunkSource for Export {
     /// Writes the lines of the next page.
     async fn next(mut self) -> Option<(Bytes, Export)> {
-        let sought = self.sought.take()?;
+        let filter = self.filter.take()?;
         let mut text = if self.has_begun { String::new() } else { self.head() };
         self.has_begun = true;
         let (mut lines, mut searched_since_ms) = (Vec::new(), None);
-        if let Some(trails) = sought.find(&self.console).await {
-            (lines, searched_since_ms) = (trails.lines, trails.searched_since_ms);
-            AuditGap::merge(&mut self.gaps, trails.gaps);
+        if let Some(merged) = filter.find(&self.console).await {
+            (lines, searched_since_ms) = (merged.lines, merged.searched_since_ms);
+            AuditGap::merge(&mut self.gaps, merged.gaps);
         }
-        let older = sought.turn(&mut lines, searched_since_ms);
+        let older = filter.paginate(&mut lines, searched_since_ms);
         lines.iter().for_each(|line| text += &self.row(line));
         match older {
-            Some(place) => {
+            Some(cursor) => {
                 // If lines with one timestamp fill a whole page, the remaining lines with that timestamp are skipped.
-                let is_stuck = sought.before == Some(place);
-                let before = if is_stuck { AuditCursor { at_ms: place.at_ms - 1, seen: 0 } } else { place };
-                self.sought = Some(sought.pages_from(Some(before)));
+                let is_stuck = filter.before == Some(cursor);
+                let before = if is_stuck { AuditCursor { at_ms: cursor.at_ms - 1, seen: 0 } } else { cursor };
+                self.filter = Some(filter.pages_from(Some(before)));
             }
             None => text += &self.end(),
         }
@@ -106,7 +106,7 @@ impl Export {
         let fields =
             ["actor", "action", "subject", "time_utc", "address", "changes", "users", "entry_id"].map(str::to_owned);
         match self.format {
-            Format::Csv => MARK.to_owned() + &self.cells([time].into_iter().chain(names).chain(fields)),
+            Format::Csv => BYTE_ORDER_MARK.to_owned() + &self.cells([time].into_iter().chain(names).chain(fields)),
             Format::JsonLines => String::new(),
         }
     }
@@ -116,19 +116,19 @@ impl Export {
             return format!("{line}\n");
         }
         let (view, app) = (self.console.view(), &self.console.app);
-        let told = Teller { view: &view, text: &app.text, root: "" }.tell_in_full(line);
-        let local = self.zone.local(told.at);
+        let row = AuditFormatter { view: &view, text: &app.text, root: "" }.format_in_full(line);
+        let local = self.zone.local(row.at);
         let time = format!("{} {}", iso_date(local), time_of_day(local));
         // Local times are ambiguous in the hour that repeats when daylight saving time ends.
-        let utc = format!("{}T{}Z", iso_date(told.at), time_of_day(told.at));
-        let why = told.refused.map(|why| why.words.plain()).unwrap_or_default();
+        let utc = format!("{}T{}Z", iso_date(row.at), time_of_day(row.at));
+        let why = row.refused.map(|why| why.words.plain()).unwrap_or_default();
         let field = |name: &str| line[name].as_str().unwrap_or_default().to_owned();
-        let changes = Vec::from_iter(told.changes.iter().map(|change| change.plain())).join(" · ");
+        let changes = Vec::from_iter(row.changes.iter().map(|change| change.plain())).join(" · ");
         let users =
             Vec::from_iter(line["users"].as_array().into_iter().flatten().filter_map(Value::as_str)).join(", ");
         let (raw, more) =
             (["actor", "action", "subject"].map(field), [utc, field("address"), changes, users, field("entry_id")]);
-        self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw).chain(more))
+        self.cells([time, row.who, row.what.plain(), why, row.place].into_iter().chain(raw).chain(more))
     }
 
     /// The closing note that lines are missing from the export, if any are.
@@ -151,7 +151,7 @@ impl Export {
 /// One row, with the delimiter that spreadsheets in this language expect.
 pub(super) fn csv_row(language: &str, texts: impl IntoIterator<Item = String>) -> String {
     let cells: Vec<String> = texts.into_iter().map(|text| cell(&text)).collect();
-    let has_comma = WITH_COMMA.iter().any(|known| language.split('-').next() == Some(known));
+    let has_comma = COMMA_LANGUAGES.iter().any(|known| language.split('-').next() == Some(known));
     cells.join(if has_comma { "," } else { ";" }) + "\r\n"
 }
 
@@ -160,7 +160,7 @@ pub(super) fn csv_row(language: &str, texts: impl IntoIterator<Item = String>) -
 fn cell(text: &str) -> String {
     let (mut escaped, mut may_start_cell) = (String::new(), true);
     for char in text.chars() {
-        if may_start_cell && FORMULA.contains(&char) {
+        if may_start_cell && FORMULA_PREFIXES.contains(&char) {
             escaped.push('\'');
         }
         escaped.push(char);

@@ -3,12 +3,12 @@
 
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::state::{Claims, Client, OwnClaims, View};
+use symbolon_core::state::{Claims, Client, CustomClaims, View};
 
 use super::Console;
 use crate::config::claim;
 use crate::http::ApiError;
-use crate::http::edit_form::{Basis, Edit, Snapshot};
+use crate::http::edit_form::{Edit, FormBaseline, Snapshot};
 use crate::http::middleware::read::FormFields;
 
 /// The claims on a page, and the fields for a new one.
@@ -33,14 +33,14 @@ pub(super) struct ClaimRow {
     pub(super) group: Option<String>,
     pub(super) is_attribute: bool,
     pub(super) problem: String,
-    pub(super) basis: Basis,
+    pub(super) basis: FormBaseline,
 }
 
 impl ClaimList {
-    pub(super) fn of<'a>(owner: &Snapshot, all: impl Iterator<Item = OwnClaims<'a>>) -> ClaimList {
+    pub(super) fn of<'a>(owner: &Snapshot, all: impl Iterator<Item = CustomClaims<'a>>) -> ClaimList {
         let lines = all.flat_map(|own| {
             own.values.keys().map(move |name| {
-                let value = claim::typed(&own.told(name).unwrap_or_default());
+                let value = claim::to_input(&own.json_value(name).unwrap_or_default());
                 let (basis, group) =
                     (snapshot(owner, (name, false), Some(&value)).basis(), own.group.map(str::to_owned));
                 ClaimRow { name: name.clone(), value, group, basis, ..ClaimRow::default() }
@@ -62,7 +62,7 @@ impl ClaimList {
 
     pub(super) fn with_attributes(mut self, attributes: Option<&Claims>) -> ClaimList {
         for (name, values) in attributes.into_iter().flatten() {
-            let value = claim::typed(&if let [one] = &values[..] { json!(one) } else { json!(values) });
+            let value = claim::to_input(&if let [one] = &values[..] { json!(one) } else { json!(values) });
             let basis = snapshot(&self.owner, (name, true), Some(&value)).basis();
             self.lines.push(ClaimRow { name: name.clone(), value, is_attribute: true, basis, ..ClaimRow::default() });
         }
@@ -71,7 +71,7 @@ impl ClaimList {
 
     /// The stored value of the claim that this form changes.
     pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
-        let (name, _) = typed(form);
+        let (name, _) = submitted(form);
         let own = self.lines.iter().find(|line| line.is_edited_by(form));
         snapshot(&self.owner, (name, is_attribute(form)), own.map(|line| line.value.as_str()))
     }
@@ -80,7 +80,7 @@ impl ClaimList {
     pub(super) fn refused(mut self, edit: &Edit, error: &ApiError) -> ClaimList {
         let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
         let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
-        let (name, value) = typed(&edit.form);
+        let (name, value) = submitted(&edit.form);
         let own = self.lines.iter_mut().find(|line| line.is_edited_by(&edit.form));
         let line = own.unwrap_or(&mut self.new);
         *line = ClaimRow {
@@ -97,7 +97,7 @@ impl ClaimList {
 
 impl ClaimRow {
     fn is_edited_by(&self, form: &FormFields) -> bool {
-        self.name == typed(form).0 && self.group.is_none() && self.is_attribute == is_attribute(form)
+        self.name == submitted(form).0 && self.group.is_none() && self.is_attribute == is_attribute(form)
     }
 }
 
@@ -111,13 +111,13 @@ fn snapshot(owner: &Snapshot, (name, is_attribute): (&str, bool), value: Option<
     owner.clone().about(&subject, value.is_some()).text("value", value.unwrap_or_default())
 }
 
-fn typed(form: &FormFields) -> (&str, &str) {
+fn submitted(form: &FormFields) -> (&str, &str) {
     (form.get("claim").unwrap_or_default().trim(), form.get("value").unwrap_or_default())
 }
 
 /// The field of a person or a group that the form changes.
 pub(super) fn change(form: &FormFields) -> Value {
-    let (name, value) = typed(form);
+    let (name, value) = submitted(form);
     match is_attribute(form) {
         true => json!({ "attributes": attribute_change(form) }),
         false => json!({ "claims": { name: claim::read(value) } }),
@@ -126,11 +126,11 @@ pub(super) fn change(form: &FormFields) -> Value {
 
 /// The merge patch for a map of attributes.
 pub(super) fn attribute_change(form: &FormFields) -> Value {
-    let (name, value) = typed(form);
+    let (name, value) = submitted(form);
     json!({ name: claim::read_list(value) })
 }
 
 /// Requires a recent sign-in if an app identifies users by the value that the form changes.
 pub(super) fn check_freshness(console: &Console, edit: &Edit) -> Result<(), Response> {
-    if edit.view.is_identity_attribute(typed(&edit.form).0) { console.must_be_fresh() } else { Ok(()) }
+    if edit.view.is_identity_attribute(submitted(&edit.form).0) { console.require_recent_sign_in() } else { Ok(()) }
 }

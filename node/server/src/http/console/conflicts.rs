@@ -8,14 +8,14 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::Value;
 use symbolon_core::admin::ResolveConflict;
-use symbolon_core::state::{Client, Conflict, Member, View};
+use symbolon_core::state::{Client, CollectionValue, Conflict, View};
 use symbolon_core::time::Wall;
 
 use super::Console;
-use super::frame::{Frame, Here};
+use super::frame::{Frame, MenuItem};
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::{again, render};
+use crate::http::login::sign_in_pages::{reject_form, render};
 use crate::http::middleware::read::{self, Wait};
 
 const PATH: &str = "/ui/conflicts";
@@ -91,7 +91,7 @@ fn page(console: &Console, query: &str, problem: String) -> ConflictsPage {
     all.sort_by_key(|conflict| (!conflict.is_suspended, !conflict.is_merged));
     let conflicts = all.iter().take(MAX_SHOWN).map(|conflict| section(&view, conflict)).collect();
     ConflictsPage {
-        frame: console.frame(Here::Overview, query),
+        frame: console.frame(MenuItem::Overview, query),
         conflicts,
         remaining: all.len().saturating_sub(MAX_SHOWN),
         problem,
@@ -106,8 +106,8 @@ async fn resolve(console: Console, request: Request) -> Result<Response, Respons
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let [object, id, version] = ["object", "id", "version"].map(|name| form.get(name).unwrap_or_default().to_owned());
     let version = (version != "merged").then(|| version.parse().unwrap_or(usize::MAX));
-    Ok(match console.change(ResolveConflict { object, id, version }, &Wait::chosen(form.get("wait"))).await {
+    Ok(match console.change(ResolveConflict { object, id, version }, &Wait::from_form(form.get("wait"))).await {
         Ok(((), receipt)) => console.done(PATH, "saved", &receipt),
-        Err(error) => again(&page(&console, "", error.message)),
+        Err(error) => reject_form(&page(&console, "", error.message)),
     })
 }

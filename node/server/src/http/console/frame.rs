@@ -1,4 +1,5 @@
-//! The frame around each page of the console: the menu, the state of the cluster in one line, and what was just done.
+//! The layout shared by all console pages: the menu, a one-line cluster status, and the confirmation of the last
+//! action.
 
 use std::fmt::Display;
 use std::ops::Deref;
@@ -9,17 +10,17 @@ use symbolon_core::admin::apply::managed_by;
 use symbolon_core::state::{ObjectKind, View};
 use symbolon_core::time::Wall;
 
-use super::held::Held;
-use super::{Reader, parameter};
-use crate::http::account::{shown_day, shown_moment};
+use super::replication_status::ReplicationStatus;
+use super::{ConsoleUser, parameter};
+use crate::http::account::{date_element, time_element};
 use crate::http::admin::node_name::name_of;
 use crate::http::pages::Site;
-use crate::i18n::{Texts, Words};
-use crate::recipes::quote::{Syntax, Within};
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::quote::{QuoteContext, Syntax};
 
 /// The entries of the menu.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::http) enum Here {
+pub(in crate::http) enum MenuItem {
     Overview,
     Apps,
     People,
@@ -36,7 +37,7 @@ pub(in crate::http) enum Here {
 /// Templates of the console extend `console/layout.html`, and have a field `frame`. Through it they reach what all pages have: `frame.text`, `frame.at("/ui/apps")`.
 pub(in crate::http) struct Frame {
     site: Site,
-    here: Here,
+    here: MenuItem,
     view: Arc<View>,
     /// The current username of the reader.
     pub(in crate::http) user: String,
@@ -47,16 +48,16 @@ pub(in crate::http) struct Frame {
     pub(in crate::http) is_helper: bool,
     /// Whether there are other nodes.
     pub(in crate::http) has_peers: bool,
-    pub(in crate::http) done: Option<Done>,
+    pub(in crate::http) done: Option<ActionNotice>,
     /// The cluster in one line, for administrators.
     pub(in crate::http) pulse: String,
 }
 
 /// What the last action did.
-pub(in crate::http) struct Done {
-    pub(in crate::http) what: Words<'static>,
+pub(in crate::http) struct ActionNotice {
+    pub(in crate::http) what: SafeHtml<'static>,
     /// The nodes that hold the change; `None` on a lone node.
-    pub(in crate::http) held: Option<Held>,
+    pub(in crate::http) held: Option<ReplicationStatus>,
     /// Whether the change is a revocation that no peer has acknowledged.
     pub(in crate::http) is_unreplicated_revocation: bool,
 }
@@ -87,7 +88,7 @@ struct Toast<'a> {
 /// Marks an object that configurations manage, as a badge in a list or as a note on its page.
 #[derive(Template)]
 #[template(path = "console/managed.html")]
-struct Managed<'a> {
+struct ManagedNotice<'a> {
     frame: &'a Frame,
     kind: ObjectKind,
     key: String,
@@ -95,10 +96,10 @@ struct Managed<'a> {
     is_badge: bool,
 }
 
-impl Managed<'_> {
+impl ManagedNotice<'_> {
     /// What applying the configuration does to edits of this object.
-    fn effect(&self) -> Words<'_> {
-        let (text, command) = (&self.frame.text.managed, Words::with_code("`symbolon apply`"));
+    fn effect(&self) -> SafeHtml<'_> {
+        let (text, command) = (&self.frame.text.managed, SafeHtml::with_code("`symbolon apply`"));
         match self.kind {
             ObjectKind::User => text.user_edits(command),
             ObjectKind::Group => text.group_edits(command),
@@ -109,7 +110,7 @@ impl Managed<'_> {
 
     /// The key as one argument of a shell command.
     fn quoted_key(&self) -> String {
-        Syntax::Sh.quote(&self.key, Within::Nothing)
+        Syntax::Sh.quote(&self.key, QuoteContext::Nothing)
     }
 }
 
@@ -123,7 +124,7 @@ struct SettingsTabs<'a> {
 
 struct Tab<'a> {
     path: &'static str,
-    label: Words<'a>,
+    label: SafeHtml<'a>,
     is_current: bool,
 }
 
@@ -136,15 +137,15 @@ impl Deref for Frame {
 }
 
 impl Frame {
-    pub(super) fn new(reader: &Reader, here: Here, query: &str) -> Frame {
+    pub(super) fn new(reader: &ConsoleUser, here: MenuItem, query: &str) -> Frame {
         let view = reader.view();
-        let what = parameter(query, "done").and_then(|what| done(&reader.app.text, &what));
+        let what = parameter(query, "done").and_then(|what| confirmation(&reader.app.text, &what));
         let lacks = parameter(query, "lacks").unwrap_or_default();
-        let held = (!view.pinned.is_empty()).then(|| Held::read(&view, &lacks));
+        let held = (!view.pinned.is_empty()).then(|| ReplicationStatus::read(&view, &lacks));
         let is_unreplicated_revocation = held.is_some() && parameter(query, "unreplicated").is_some();
         let node = name_of(&view, view.identity.node).unwrap_or_default();
         let pulse = match reader.is_admin() {
-            true => reader.app.watch.drawn(&reader.app, &reader.app.text).part("pulse").to_owned(),
+            true => reader.app.monitor.rendered(&reader.app, &reader.app.text).part("pulse").to_owned(),
             false => String::new(),
         };
         Frame {
@@ -157,7 +158,7 @@ impl Frame {
             is_admin: reader.is_admin(),
             is_helper: reader.is_helper(),
             has_peers: !view.pinned.is_empty(),
-            done: what.map(|what| Done { what: what.into_owned(), held, is_unreplicated_revocation }),
+            done: what.map(|what| ActionNotice { what: what.into_owned(), held, is_unreplicated_revocation }),
         }
     }
 
@@ -185,7 +186,8 @@ impl Frame {
 
     fn managed(&self, kind: &str, key: String, is_badge: bool) -> String {
         let kind = ObjectKind::parse(kind).expect("templates name a kind of object");
-        Managed { frame: self, kind, configurations: managed_by(&self.view, kind, &key), key, is_badge }.to_string()
+        ManagedNotice { frame: self, kind, configurations: managed_by(&self.view, kind, &key), key, is_badge }
+            .to_string()
     }
 
     /// The tab bar of the settings pages. `current` is the path of the selected tab.
@@ -213,18 +215,18 @@ impl Frame {
     }
 
     /// A timestamp, which a script converts to the reader's time zone.
-    pub(in crate::http) fn time(&self, at: Wall) -> Words<'static> {
-        shown_moment(&self.text, at)
+    pub(in crate::http) fn time(&self, at: Wall) -> SafeHtml<'static> {
+        time_element(&self.text, at)
     }
 
     /// The date of a timestamp, which a script converts to the reader's time zone.
-    pub(in crate::http) fn day(&self, at: &Wall) -> Words<'static> {
-        shown_day(&self.text, *at)
+    pub(in crate::http) fn day(&self, at: &Wall) -> SafeHtml<'static> {
+        date_element(&self.text, *at)
     }
 }
 
 /// Our own confirmation text for the action that the URL names as done.
-fn done<'a>(texts: &'a Texts, what: &str) -> Option<Words<'a>> {
+fn confirmation<'a>(texts: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
     let text = &texts.console;
     Some(match what {
         "key-replaced" => texts.advanced.key_replaced(),

@@ -1,4 +1,4 @@
-//! One group: what it is for, who is in it, and who joins or leaves.
+//! The console page of one group: its description, claims and members.
 
 use std::sync::Arc;
 
@@ -6,30 +6,30 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::{DeleteGroup, EditGroup, Editable, SetMembership};
-use symbolon_core::state::{Group, OwnClaims, View};
+use symbolon_core::admin::{DeleteGroup, EditGroup, EditTarget, SetMembership};
+use symbolon_core::state::{CustomClaims, Group, View};
 
-use super::apps::{NamedApp, OfGroup};
+use super::apps::{GroupAppRow, GroupApps};
 use super::claims::{self, ClaimList};
-use super::frame::{Frame, Here};
-use super::people::{UserMatch, called, in_address, meant, page_of, question_of};
-use super::question::QuestionPage;
+use super::confirmation::ConfirmActionPage;
+use super::frame::{Frame, MenuItem};
+use super::users::{UserMatch, confirmation_url, display_name, match_user, page_of, url_encode};
 use super::{Console, parameter};
 use crate::http::ApiError;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Basis, Edit, Snapshot};
-use crate::http::login::people::{again, go, render};
-use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::login::sign_in_pages::{reject_form, render, see_other};
+use crate::http::middleware::read::{self, PathParams, Wait};
 
-/// People on one page.
-const PAGE: usize = 50;
+/// The number of members per page.
+const PAGE_SIZE: usize = 50;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/groups/{name}", get(show, Need::VIEW).post(describe, Need::CHANGE))
-        .route("/ui/groups/{name}/people", get(show, Need::VIEW).post(change_people, Need::CHANGE))
+        .route("/ui/groups/{name}", get(show, Need::VIEW).post(edit_description, Need::CHANGE))
+        .route("/ui/groups/{name}/people", get(show, Need::VIEW).post(change_members, Need::CHANGE))
         .route("/ui/groups/{name}/claims", get(show, Need::VIEW).post(change_claim, Need::CHANGE))
-        .route("/ui/groups/{name}/delete", get(ask_to_delete, Need::VIEW).post(delete, Need::CHANGE))
+        .route("/ui/groups/{name}/delete", get(confirm_delete, Need::VIEW).post(delete, Need::CHANGE))
 }
 
 #[derive(Template)]
@@ -42,7 +42,7 @@ struct GroupPage<'a> {
     /// The address of this page.
     base: String,
     description: &'a str,
-    basis: Basis,
+    basis: FormBaseline,
     is_protected: bool,
     /// Whether the group's members administer the cluster.
     is_of_administrators: bool,
@@ -50,7 +50,7 @@ struct GroupPage<'a> {
     is_first: bool,
     next: Option<String>,
     /// The apps to which the group gives access, and the roles that it grants.
-    apps: OfGroup<'a>,
+    apps: GroupApps<'a>,
     /// The claims that all members of the group have.
     claims: ClaimList,
     /// What was typed to add somebody, why it did not work, and who may be meant.
@@ -62,7 +62,7 @@ struct GroupPage<'a> {
 
 impl GroupPage<'_> {
     /// The URL of the page that sets who may use an app.
-    fn access_of(&self, app: &NamedApp<'_>) -> String {
+    fn access_of(&self, app: &GroupAppRow<'_>) -> String {
         self.frame.at(&format!("{}/access", app.page))
     }
 }
@@ -77,32 +77,36 @@ struct GroupMemberRow<'a> {
 impl<'a> GroupMemberRow<'a> {
     fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
         let is_disabled = view.user(login_name).is_some_and(|user| user.is_disabled);
-        GroupMemberRow { page: page_of(login_name), name: called(view, login_name), login_name, is_disabled }
+        GroupMemberRow { page: page_of(login_name), name: display_name(view, login_name), login_name, is_disabled }
     }
 }
 
 fn page_of_group(name: &str) -> String {
-    format!("/ui/groups/{}", in_address(name))
+    format!("/ui/groups/{}", url_encode(name))
 }
 
 fn no_group(name: &str) -> Response {
     ApiError::new(404, "not_found", format!("group {name:?} does not exist")).into_response()
 }
 
-async fn show(console: Console, Named(name): Named, RawQuery(query): RawQuery) -> Result<Response, Response> {
+async fn show(
+    console: Console,
+    PathParams(name): PathParams,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
     let view = console.view();
     Ok(render(&page(&console, &view, view.group_key(&name), &query.unwrap_or_default())?))
 }
 
 fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Result<GroupPage<'a>, Response> {
     let group = view.get::<Group>(name).ok_or_else(|| no_group(name))?;
-    let (frame, after) = (console.frame(Here::Groups, query), parameter(query, "after").unwrap_or_default());
+    let (frame, after) = (console.frame(MenuItem::Groups, query), parameter(query, "after").unwrap_or_default());
     let base = frame.at(&page_of_group(name));
     let mut people: Vec<&str> =
-        console.app.searches.members(&console.app, view, name, &after).take(PAGE + 1).collect();
-    let has_more = people.len() > PAGE;
-    people.truncate(PAGE);
-    let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", in_address(last)));
+        console.app.user_index.members(&console.app, view, name, &after).take(PAGE_SIZE + 1).collect();
+    let has_more = people.len() > PAGE_SIZE;
+    people.truncate(PAGE_SIZE);
+    let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", url_encode(last)));
     Ok(GroupPage {
         frame,
         name: view.group_name(name),
@@ -115,7 +119,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
         people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
-        apps: OfGroup::find(view, &console.app.text, name),
+        apps: GroupApps::find(view, &console.app.text, name),
         claims: claims_of(group),
         typed: "",
         problem: String::new(),
@@ -131,14 +135,18 @@ fn snapshot(group: &Group) -> Snapshot {
 fn claims_of(group: &Group) -> ClaimList {
     ClaimList::of(
         &Snapshot::default(),
-        group.claims.iter().map(|values| OwnClaims { group: None, values, types: group.claim_types.as_ref() }),
+        group.claims.iter().map(|values| CustomClaims { group: None, values, types: group.claim_types.as_ref() }),
     )
     .with_attributes(group.attributes.as_ref())
 }
 
-async fn describe(console: Console, Named(name): Named, request: Request) -> Result<Response, ApiError> {
+async fn edit_description(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let (object, save) = (Editable::Group(name.clone()), |edit| save_description(&console, &name, edit));
+    let (object, save) = (EditTarget::Group(name.clone()), |edit| save_description(&console, &name, edit));
     Ok(edit_form::submit(&console.app, &form, object, |view| view.get(&name).map(snapshot), save).await)
 }
 
@@ -151,17 +159,21 @@ async fn save_description(console: &Console, name: &str, edit: Arc<Edit>) -> Res
         Err(error) => {
             let (description, basis) = (description.unwrap_or_default(), edit.basis.clone());
             let page = page(console, &edit.view, name, "")?;
-            Ok(again(&GroupPage { description, basis, wrong_description: error.message, ..page }))
+            Ok(reject_form(&GroupPage { description, basis, wrong_description: error.message, ..page }))
         }
     }
 }
 
 /// Changes one claim that all members of the group have.
-async fn change_claim(console: Console, Named(name): Named, request: Request) -> Result<Response, ApiError> {
+async fn change_claim(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let snapshot = |view: &View| Some(claims_of(view.get(&name)?).snapshot(&form));
     let save = |edit| save_claim(&console, &name, edit);
-    Ok(edit_form::submit(&console.app, &form, Editable::Group(name.clone()), snapshot, save).await)
+    Ok(edit_form::submit(&console.app, &form, EditTarget::Group(name.clone()), snapshot, save).await)
 }
 
 async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
@@ -172,37 +184,41 @@ async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Re
         Ok((_, receipt)) => Ok(console.done(&page_of_group(name), "saved", &receipt)),
         Err(error) => {
             let page = page(console, &edit.view, name, "")?;
-            Ok(again(&GroupPage { claims: page.claims.refused(&edit, &error), ..page }))
+            Ok(reject_form(&GroupPage { claims: page.claims.refused(&edit, &error), ..page }))
         }
     }
 }
 
 /// Adds a person to the group, by display name or sign-in name, or removes one. A change of administrators is confirmed
 /// on a separate page.
-async fn change_people(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+async fn change_members(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (typed, belongs) = match form.get("remove") {
         Some(user) => (user, false),
         None => (form.get("add").unwrap_or_default(), true),
     };
     let view = console.view();
-    let user = match if belongs { meant(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
+    let user = match if belongs { match_user(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
         UserMatch::One(user) => user,
-        UserMatch::OneOf(users) => {
+        UserMatch::Ambiguous(users) => {
             let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
             let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
-            return Ok(again(&GroupPage { typed, problem, offered, ..page }));
+            return Ok(reject_form(&GroupPage { typed, problem, offered, ..page }));
         }
-        UserMatch::Nobody => {
+        UserMatch::NotFound => {
             let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).plain());
-            return Ok(again(&GroupPage { typed, problem, ..page }));
+            return Ok(reject_form(&GroupPage { typed, problem, ..page }));
         }
     };
-    if let Some(question) = view.user(&user).and_then(|_| question_of(&view, &user, &name, belongs)) {
-        return Ok(go(&console.app.site().at(&question)));
+    if let Some(question) = view.user(&user).and_then(|_| confirmation_url(&view, &user, &name, belongs)) {
+        return Ok(see_other(&console.app.site().at(&question)));
     }
     if belongs {
-        console.must_be_fresh_to_add_to(&name)?;
+        console.require_recent_sign_in_to_add_to(&name)?;
     }
     let question = SetMembership { user, group: name.clone(), belongs };
     match console.set_membership(&view, question).await {
@@ -210,19 +226,19 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
         Err(error) => {
             let view = console.view();
             let page = page(&console, &view, &name, "")?;
-            Ok(again(&GroupPage { typed, problem: error.message, ..page }))
+            Ok(reject_form(&GroupPage { typed, problem: error.message, ..page }))
         }
     }
 }
 
-fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<QuestionPage<'a>, Response> {
+fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     console.view().get::<Group>(name).ok_or_else(|| no_group(name))?;
     let (text, site) = (&console.app.text.group, console.app.site());
     let base = site.at(&page_of_group(name));
-    Ok(QuestionPage {
+    Ok(ConfirmActionPage {
         warning: None,
-        basis: Basis::default(),
-        frame: console.frame(Here::Groups, ""),
+        basis: FormBaseline::default(),
+        frame: console.frame(MenuItem::Groups, ""),
         headline: text.delete(console.view().group_name(name)),
         points: vec![text.delete_lead(), text.delete_people()],
         last: text.delete_end(),
@@ -234,15 +250,15 @@ fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<Que
     })
 }
 
-async fn ask_to_delete(console: Console, Named(name): Named) -> Result<Response, Response> {
+async fn confirm_delete(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
     Ok(render(&deletion(&console, &name, String::new())?))
 }
 
-async fn delete(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+async fn delete(console: Console, PathParams(name): PathParams, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let question = DeleteGroup { name: name.clone() };
-    match console.change(question, &Wait::chosen(form.get("wait")).or_soon()).await {
+    match console.change(question, &Wait::from_form(form.get("wait")).or_brief()).await {
         Ok(((), receipt)) => Ok(console.done("/ui/groups", "deleted", &receipt)),
-        Err(error) => Ok(again(&deletion(&console, &name, error.message)?)),
+        Err(error) => Ok(reject_form(&deletion(&console, &name, error.message)?)),
     }
 }

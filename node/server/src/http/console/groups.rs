@@ -6,21 +6,21 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::{AddGroup, EditGroup, Editable};
-use symbolon_core::ask::Refusal;
+use symbolon_core::admin::{AddGroup, EditGroup, EditTarget};
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{Group, View};
 
-use super::frame::{Frame, Here};
-use super::line::url_safe;
+use super::audit_format::url_safe;
+use super::frame::{Frame, MenuItem};
 use super::{Console, parameter};
 use crate::http::ApiError;
 use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Edit};
-use crate::http::login::people::{again, render};
+use crate::http::login::sign_in_pages::{reject_form, render};
 use crate::http::middleware::read;
 
 /// Groups on one page.
-const PAGE: usize = 50;
+const PAGE_SIZE: usize = 50;
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/groups", get(list, Need::VIEW).post(create, Need::CHANGE))
@@ -56,10 +56,10 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 
 fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
     let after = parameter(query, "after").unwrap_or_default();
-    let sizes = console.app.searches.group_sizes(&console.app, view);
+    let sizes = console.app.user_index.group_sizes(&console.app, view);
     let mut groups: Vec<GroupRow<'_>> = view
         .all::<Group>(&after)
-        .take(PAGE + 1)
+        .take(PAGE_SIZE + 1)
         .map(|(name, group)| GroupRow {
             name,
             description: group.description.as_deref().unwrap_or_default(),
@@ -67,16 +67,16 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
             members: sizes.get(&**name).copied().unwrap_or_default(),
         })
         .collect();
-    let has_more = groups.len() > PAGE;
-    groups.truncate(PAGE);
+    let has_more = groups.len() > PAGE_SIZE;
+    groups.truncate(PAGE_SIZE);
     let next = groups.last().map(|last| last.name).filter(|_| has_more);
-    let frame = console.frame(Here::Groups, query);
+    let frame = console.frame(MenuItem::Groups, query);
     GroupsPage { frame, groups, next, name: "", description: "", problem: String::new() }
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let object = Editable::Group(form.get("name").unwrap_or_default().to_owned());
+    let object = EditTarget::Group(form.get("name").unwrap_or_default().to_owned());
     Ok(edit_form::submit(&console.app, &form, object, |_| None, |edit| save_new(&console, edit)).await)
 }
 
@@ -85,17 +85,17 @@ async fn save_new(console: &Console, edit: Arc<Edit>) -> Response {
     let (name, description) = (form.get("name").unwrap_or_default(), form.get("description").unwrap_or_default());
     let fields = json!({ "description": Some(description).filter(|text| !text.is_empty()) });
     // `EditGroup` would edit an existing group of this name.
-    let is_there = edit.view.get::<Group>(name).is_some();
-    let made = match is_there {
+    let exists = edit.view.get::<Group>(name).is_some();
+    let result = match exists {
         true => Err(Refusal::Exists { what: "group", name: name.to_owned() }.into()),
         false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
     };
-    match made {
+    match result {
         Ok((_, receipt)) => console.done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),
         Err(error) => {
             let view = console.view();
             let page = GroupsPage { name, description, problem: error.message, ..page(console, &view, "") };
-            again(&page).into_response()
+            reject_form(&page).into_response()
         }
     }
 }

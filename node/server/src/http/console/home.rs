@@ -1,18 +1,19 @@
-//! The start page: administrators see the overview, helpers the people, everybody else the apps that they may use.
+//! Redirects to the start page: the overview for administrators, the user list for the help desk, and the app list
+//! for other users.
 
 use axum::response::Response;
 
-use super::Reader;
+use super::ConsoleUser;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::go;
+use crate::http::login::sign_in_pages::see_other;
 
 pub(super) fn routes() -> Routes {
     ["/", "/ui", "/ui/"]
         .into_iter()
-        .fold(Routes::new(), |routes, door| routes.route(door, get(lead, Need::SIGNED_IN)))
+        .fold(Routes::new(), |routes, path| routes.route(path, get(redirect_home, Need::SIGNED_IN)))
 }
 
-async fn lead(reader: Reader) -> Response {
+async fn redirect_home(reader: ConsoleUser) -> Response {
     let page = reader.first_page();
-    go(&reader.app.site().at(page))
+    see_other(&reader.app.site().at(page))
 }

@@ -1,6 +1,6 @@
-//! The pages at `/ui/`: for administrators the console, for helpers the people, for everybody the apps that they may
-//! use. Each page is a file with its template. A page makes its changes through the same core question as the matching
-//! command.
+//! The pages under `/ui/`: the console for administrators, the user list for the help desk, and each user's app list.
+//! Each page has one source file and a template, and makes its changes through the same core request as the matching
+//! CLI command.
 
 #![allow(clippy::result_large_err, reason = "the error is the page that a browser gets instead, once for a request")]
 
@@ -11,23 +11,23 @@ mod api_tokens;
 mod apps;
 mod audit;
 mod audit_export;
+mod audit_format;
+mod cached_index;
+mod chunked_body;
 mod claims;
 mod cluster;
+mod confirmation;
 mod conflicts;
 mod frame;
 mod group;
 mod groups;
-mod held;
 mod home;
-mod kept;
-mod line;
 mod my_apps;
-mod people;
-mod question;
 mod rename;
+mod replication_status;
 mod routing;
 mod settings;
-mod steps;
+mod users;
 mod zone;
 
 use std::net::SocketAddr;
@@ -38,24 +38,24 @@ use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::response::{IntoResponse, Response};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
-use symbolon_core::admin::{Editable, EndAppAccess, Precondition, Principal, SetMembership};
-use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
+use symbolon_core::admin::{EditTarget, EndAppAccess, Precondition, Principal, SetMembership};
 use symbolon_core::login::Session;
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::oauth::RevokeConsent;
+use symbolon_core::request::{Actor, Question, Receipt, Refusal};
 use symbolon_core::state::{Client, View};
 
-pub(super) use self::apps::Uses;
-pub(super) use self::cluster::Watch;
-use self::frame::{Frame, Here};
-pub(super) use self::people::Searches;
-pub use self::people::users_csv;
+pub(super) use self::apps::AppUsageIndex;
+pub(super) use self::cluster::ClusterMonitor;
+use self::frame::{Frame, MenuItem};
+pub(super) use self::users::UserSearchIndex;
+pub use self::users::users_csv;
 pub(super) use self::zone::browser_zone;
 use super::App;
 use super::admin::{self, Admin, Need};
 use super::edit_form::Edit;
-use super::pages::Pages;
-use crate::http::login::people::{go, not_now, sign_in_for, stop};
+use super::pages::PageContext;
 use crate::http::login::session::{SameOrigin, open};
+use crate::http::login::sign_in_pages::{problem_page, see_other, sign_in_for, unavailable_page};
 use crate::http::middleware::read::Wait;
 use crate::http::middleware::routing::Routes;
 
@@ -70,7 +70,7 @@ pub(super) fn routes() -> Routes {
         .merge(address::routes())
         .merge(settings::routes())
         .merge(api_tokens::routes())
-        .merge(people::routes())
+        .merge(users::routes())
         .merge(groups::routes())
         .merge(group::routes())
         .merge(rename::routes())
@@ -82,12 +82,12 @@ pub(super) fn routes() -> Routes {
 
 /// The URL at which users open an app. `None` if a browser cannot open it.
 pub(super) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<String> {
-    apps::start_of(id, client, issuer)
+    apps::start_url(id, client, issuer)
 }
 
 /// A user who meets the route's [`Need`]. Users without a session sign in first, and come back.
-pub(super) struct Reader {
-    pub(super) app: Pages,
+pub(super) struct ConsoleUser {
+    pub(super) app: PageContext,
     pub(super) session: Session,
     /// The page that was asked for.
     path: String,
@@ -96,24 +96,24 @@ pub(super) struct Reader {
 }
 
 /// A reader on a page for administrators or the help desk.
-pub(super) struct Console(Reader);
+pub(super) struct Console(ConsoleUser);
 
 impl std::ops::Deref for Console {
-    type Target = Reader;
+    type Target = ConsoleUser;
 
-    fn deref(&self) -> &Reader {
+    fn deref(&self) -> &ConsoleUser {
         &self.0
     }
 }
 
-impl FromRequestParts<Arc<App>> for Reader {
+impl FromRequestParts<Arc<App>> for ConsoleUser {
     type Rejection = Response;
 
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Reader, Response> {
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ConsoleUser, Response> {
         if !matches!(parts.method, Method::GET | Method::HEAD) {
             SameOrigin::from_request_parts(parts, app).await.map_err(IntoResponse::into_response)?;
         }
-        let pages = Pages::new(app, &parts.headers, &parts.uri);
+        let pages = PageContext::new(app, &parts.headers, &parts.uri);
         let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
         let path = match parts.uri.path() {
             "/" | "/ui" => "/ui/",
@@ -124,13 +124,13 @@ impl FromRequestParts<Arc<App>> for Reader {
         match open(app, &parts.headers, peer.unwrap_or_default()).await {
             Ok(session) => {
                 if app.handle.view().is_admin(&session.user) {
-                    app.look_at_cluster().await;
+                    app.monitor_cluster().await;
                 }
-                let reader = Reader { app: pages, session, path, address };
+                let reader = ConsoleUser { app: pages, session, path, address };
                 reader.require(parts.extensions.get().copied().unwrap_or(Need::CHANGE.fresh())).map(|()| reader)
             }
             Err(none) if none.status == 401 => Err(sign_in_for(&pages, &address)),
-            Err(other) => Err(not_now(&pages, &other.message)),
+            Err(other) => Err(unavailable_page(&pages, &other.message)),
         }
     }
 }
@@ -139,11 +139,11 @@ impl FromRequestParts<Arc<App>> for Console {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Console, Response> {
-        Reader::from_request_parts(parts, app).await.map(Console)
+        ConsoleUser::from_request_parts(parts, app).await.map(Console)
     }
 }
 
-impl Reader {
+impl ConsoleUser {
     pub(super) fn view(&self) -> Guard<Arc<View>> {
         self.app.handle.view()
     }
@@ -166,7 +166,7 @@ impl Reader {
     }
 
     /// Builds the frame that surrounds every console page. `query` names the action that was just done.
-    pub(super) fn frame(&self, here: Here, query: &str) -> Frame {
+    pub(super) fn frame(&self, here: MenuItem, query: &str) -> Frame {
         Frame::new(self, here, query)
     }
 
@@ -179,7 +179,7 @@ impl Reader {
             true => text.helping.not_yours_lead(first),
             false => text.console.not_yours_lead(first),
         };
-        stop(&self.app, StatusCode::FORBIDDEN, text.console.not_yours(), lead)
+        problem_page(&self.app, StatusCode::FORBIDDEN, text.console.not_yours(), lead)
     }
 
     /// Checks the need of the requested route.
@@ -189,13 +189,13 @@ impl Reader {
         if !needed.is_empty() && user.require(&view, self.app.now(), needed).is_err() {
             return Err(self.refuse());
         }
-        need.recent.map_or(Ok(()), |_| self.must_be_fresh())
+        need.recent.map_or(Ok(()), |_| self.require_recent_sign_in())
     }
 
     /// Redirects to the sign-in unless the reader signed in recently with all factors. Routes declare this with
     /// [`Need::fresh`]. A handler calls it only if the request's content decides, or to preserve a form's input.
-    pub(super) fn must_be_fresh(&self) -> Result<(), Response> {
-        match self.session.may_empower(&self.view(), self.app.now()) {
+    pub(super) fn require_recent_sign_in(&self) -> Result<(), Response> {
+        match self.session.may_grant_privileges(&self.view(), self.app.now()) {
             true => Ok(()),
             false => Err(sign_in_for(&self.app, &self.address)),
         }
@@ -204,8 +204,8 @@ impl Reader {
 
 impl Console {
     /// Requires a fresh sign-in before a user is added to a group that grants a role.
-    fn must_be_fresh_to_add_to(&self, group: &str) -> Result<(), Response> {
-        if self.view().confers_role(group) { self.must_be_fresh() } else { Ok(()) }
+    fn require_recent_sign_in_to_add_to(&self, group: &str) -> Result<(), Response> {
+        if self.view().confers_role(group) { self.require_recent_sign_in() } else { Ok(()) }
     }
 
     /// Makes a change as the administrators' routes do, and waits a moment for the nodes in reach. The error's
@@ -215,7 +215,7 @@ impl Console {
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        let changed = admin::change(&self.app, Admin::of(&self.session), question, &wait.or_a_moment()).await;
+        let changed = admin::change(&self.app, Admin::of(&self.session), question, &wait.or_page_default()).await;
         changed.map_err(|error| self.translated(error))
     }
 
@@ -225,7 +225,7 @@ impl Console {
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        self.save_with(edit, Admin::of(&self.session), question, &Wait::chosen(edit.form.get("wait"))).await
+        self.save_with(edit, Admin::of(&self.session), question, &Wait::from_form(edit.form.get("wait"))).await
     }
 
     /// Like [`Console::save`], with the preconditions of `admin` and another wait.
@@ -240,10 +240,11 @@ impl Console {
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        let wait = wait.or_a_moment();
-        let change = |precondition| admin::change(&self.app, admin.provided(precondition), question, &wait);
+        let wait = wait.or_page_default();
+        let change = |precondition| admin::change(&self.app, admin.with_precondition(precondition), question, &wait);
         let saved = edit.commit(change).await;
-        if saved.as_ref().is_err_and(|error| error.error == "sign_in_again") && self.must_be_fresh().is_err() {
+        if saved.as_ref().is_err_and(|error| error.error == "sign_in_again") && self.require_recent_sign_in().is_err()
+        {
             edit.after_sign_in.get_or_init(|| self.address.clone());
         }
         saved.map_err(|error| self.translated(error))
@@ -253,9 +254,9 @@ impl Console {
     async fn set_membership(&self, view: &View, change: SetMembership) -> Result<((), Receipt), super::ApiError> {
         let mut admin = Admin::of(&self.session);
         if change.belongs && view.confers_role(&change.group) {
-            admin = admin.provided(Precondition::unchanged(Editable::User(change.user.clone()), view));
+            admin = admin.with_precondition(Precondition::unchanged(EditTarget::User(change.user.clone()), view));
         }
-        let changed = admin::change(&self.app, admin, change, &Wait::default().or_a_moment()).await;
+        let changed = admin::change(&self.app, admin, change, &Wait::default().or_page_default()).await;
         changed.map_err(|error| self.translated(error))
     }
 
@@ -266,19 +267,19 @@ impl Console {
 
     /// Revokes an app's access to a user's account.
     async fn revoke_access(&self, user: String, client: String) -> Result<Receipt, Response> {
-        let question = EndAppAccess(TakeBack { user, client });
-        match admin::change(&self.app, Admin::of(&self.session), question, &Wait::default().or_soon()).await {
+        let question = EndAppAccess(RevokeConsent { user, client });
+        match admin::change(&self.app, Admin::of(&self.session), question, &Wait::default().or_brief()).await {
             Ok(((), receipt)) => Ok(receipt),
             Err(error) if error.status == 403 => Err(error.into_response()),
-            Err(error) => Err(not_now(&self.app, &error.message)),
+            Err(error) => Err(unavailable_page(&self.app, &error.message)),
         }
     }
 
     /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
     /// [`frame`].
     pub(super) fn done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
-        let query = held::confirmation_query(&self.view(), done, receipt);
-        go(&format!("{}?{query}", self.app.site().at(path)))
+        let query = replication_status::confirmation_query(&self.view(), done, receipt);
+        see_other(&format!("{}?{query}", self.app.site().at(path)))
     }
 }
 

@@ -5,23 +5,23 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use symbolon_core::admin::{Editable, RenameGroup, RenameUser};
-use symbolon_core::ask::Refusal;
+use symbolon_core::admin::{EditTarget, RenameGroup, RenameUser};
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{Group, Namespace, View};
 
 use super::Console;
-use super::frame::{Frame, Here};
-use super::people::{in_address, page_of};
+use super::frame::{Frame, MenuItem};
+use super::users::{page_of, url_encode};
 use crate::http::ApiError;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Basis, Edit, Snapshot};
-use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self, Named};
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::login::sign_in_pages::{reject_form, render};
+use crate::http::middleware::read::{self, PathParams};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/people/{name}/rename", get(ask_for_user, Need::VIEW).post(rename_user, Need::CHANGE))
-        .route("/ui/groups/{name}/rename", get(ask_for_group, Need::VIEW).post(rename_group, Need::CHANGE))
+        .route("/ui/people/{name}/rename", get(show_user_form, Need::VIEW).post(rename_user, Need::CHANGE))
+        .route("/ui/groups/{name}/rename", get(show_group_form, Need::VIEW).post(rename_group, Need::CHANGE))
 }
 
 #[derive(Template)]
@@ -35,7 +35,7 @@ struct RenamePage<'a> {
     base: String,
     back: String,
     typed: String,
-    basis: Basis,
+    basis: FormBaseline,
     problem: String,
 }
 
@@ -43,7 +43,7 @@ struct RenamePage<'a> {
 fn home(namespace: Namespace, key: &str) -> String {
     match namespace {
         Namespace::Users => page_of(key),
-        Namespace::Groups => format!("/ui/groups/{}", in_address(key)),
+        Namespace::Groups => format!("/ui/groups/{}", url_encode(key)),
     }
 }
 
@@ -58,8 +58,8 @@ fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
 fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
     let view = console.view();
     let (exists, here) = match namespace {
-        Namespace::Users => (view.user(key).is_some(), Here::People),
-        Namespace::Groups => (view.get::<Group>(key).is_some(), Here::Groups),
+        Namespace::Users => (view.user(key).is_some(), MenuItem::People),
+        Namespace::Groups => (view.get::<Group>(key).is_some(), MenuItem::Groups),
     };
     if !exists {
         return Err(ApiError::from(Refusal::not_found(namespace.noun(), key)).into_response());
@@ -71,27 +71,27 @@ fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<Ren
     Ok(RenamePage { frame, key, basis, typed: current.clone(), current, base, back, problem: String::new() })
 }
 
-async fn ask_for_user(console: Console, Named(key): Named) -> Result<Response, Response> {
+async fn show_user_form(console: Console, PathParams(key): PathParams) -> Result<Response, Response> {
     Ok(render(&page(&console, Namespace::Users, &key)?))
 }
 
-async fn ask_for_group(console: Console, Named(key): Named) -> Result<Response, Response> {
+async fn show_group_form(console: Console, PathParams(key): PathParams) -> Result<Response, Response> {
     Ok(render(&page(&console, Namespace::Groups, &key)?))
 }
 
-async fn rename_user(console: Console, Named(key): Named, request: Request) -> Result<Response, Response> {
+async fn rename_user(console: Console, PathParams(key): PathParams, request: Request) -> Result<Response, Response> {
     rename(&console, Namespace::Users, &key, request).await
 }
 
-async fn rename_group(console: Console, Named(key): Named, request: Request) -> Result<Response, Response> {
+async fn rename_group(console: Console, PathParams(key): PathParams, request: Request) -> Result<Response, Response> {
     rename(&console, Namespace::Groups, &key, request).await
 }
 
 async fn rename(console: &Console, namespace: Namespace, key: &str, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let object = match namespace {
-        Namespace::Users => Editable::User(key.to_owned()),
-        Namespace::Groups => Editable::Group(key.to_owned()),
+        Namespace::Users => EditTarget::User(key.to_owned()),
+        Namespace::Groups => EditTarget::Group(key.to_owned()),
     };
     let save = |edit| save(console, namespace, key, edit);
     Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, namespace, key)), save).await)
@@ -109,7 +109,12 @@ async fn save(console: &Console, namespace: Namespace, key: &str, edit: Arc<Edit
         Err(error) => {
             let without_field = ["name: ", "nodes: "].iter().find_map(|field| error.message.strip_prefix(field));
             let problem = without_field.unwrap_or(&error.message).to_owned();
-            Ok(again(&RenamePage { typed, problem, basis: edit.basis.clone(), ..page(console, namespace, key)? }))
+            Ok(reject_form(&RenamePage {
+                typed,
+                problem,
+                basis: edit.basis.clone(),
+                ..page(console, namespace, key)?
+            }))
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Saves only what the user changed in a form that edits a stored object.
 //!
-//! A page describes its fields as a [`Snapshot`], and renders that snapshot's [`Basis`] inside the form. [`submit`]
+//! A page describes its fields as a [`Snapshot`], and renders that snapshot's [`FormBaseline`] inside the form. [`submit`]
 //! rewrites the submitted fields as if the user had made the same edits on a freshly loaded page.
 
 mod notes;
@@ -12,20 +12,20 @@ use std::sync::{Arc, OnceLock};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_core::admin::{Editable, Precondition};
+use symbolon_core::admin::{EditTarget, Precondition};
 use symbolon_core::state::View;
 
-pub(super) use self::snapshot::{EMPTY_LIST, FIELD, FieldKind, PREFILLED, Shown, Snapshot};
+pub(super) use self::snapshot::{EMPTY_LIST, FIELD, FieldKind, PREFILLED, ShownValues, Snapshot};
 use super::ApiError;
 use super::admin::conditional::MAX_ATTEMPTS;
-use super::login::people::sign_in_for;
+use super::login::sign_in_pages::sign_in_for;
 use super::middleware::read::FormFields;
-use super::pages::Pages;
+use super::pages::PageContext;
 
 /// The hidden input that records what a form shows, and a note for each conflict.
 #[derive(Clone, Default, Template)]
 #[template(path = "form-basis.html")]
-pub(super) struct Basis {
+pub(super) struct FormBaseline {
     shown: String,
     /// Each note with the name of its field, which is empty if the whole form is in conflict.
     conflicts: Vec<(&'static str, String)>,
@@ -33,7 +33,7 @@ pub(super) struct Basis {
     refusal: String,
 }
 
-impl Basis {
+impl FormBaseline {
     pub(super) fn has_conflicts(&self) -> bool {
         !self.conflicts.is_empty()
     }
@@ -46,7 +46,7 @@ pub(super) struct Edit {
     /// The values of `view`, with the user's edits.
     pub(super) form: FormFields,
     /// The basis for a page that shows `form` again.
-    pub(super) basis: Basis,
+    pub(super) basis: FormBaseline,
     /// The page to return to, if the change was refused until the user signs in again.
     pub(super) after_sign_in: OnceLock<String>,
     precondition: Precondition,
@@ -71,9 +71,9 @@ impl Edit {
 /// Handles a submitted form. `save` is called again if the object changes before it [commits](Edit::commit).
 /// `snapshot` returns `None` if there is nothing to merge, as for a missing object or a form with only a button.
 pub(super) async fn submit<F: Future<Output: IntoResponse>>(
-    app: &Pages,
+    app: &PageContext,
     sent: &FormFields,
-    object: Editable,
+    object: EditTarget,
     snapshot: impl Fn(&View) -> Option<Snapshot>,
     save: impl Fn(Arc<Edit>) -> F,
 ) -> Response {

@@ -1,22 +1,24 @@
 //! Describes a field in conflict with the label and unit that its form shows.
 
 use super::EMPTY_LIST;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 
-pub(super) fn conflict<'a>(text: &'a Texts, name: &str, label: Option<Words<'a>>, stored: &[String]) -> String {
+pub(super) fn conflict<'a>(text: &'a Texts, name: &str, label: Option<SafeHtml<'a>>, stored: &[String]) -> String {
     let (label, stored) = (label.unwrap_or_else(|| default_label(text, name)), stored.join(", "));
     let value = match (name, stored.as_str()) {
         (_, "" | EMPTY_LIST) => return text.save_bar.cleared(label).plain(),
-        ("ttl", minutes) => Words::joined([Words::of(&text.with_point(minutes)), text.one_app.minutes()], " "),
+        ("ttl", minutes) => {
+            SafeHtml::join([SafeHtml::escape(&text.with_point(minutes)), text.one_app.minutes()], " ")
+        }
         ("who", "all") => text.app_access.everybody(),
         ("who", "groups") => text.app_access.in_groups(),
         ("who", "nobody") => text.app_access.nobody(),
-        (_, value) => Words::of(value),
+        (_, value) => SafeHtml::escape(value),
     };
     text.save_bar.conflict(label, value).plain()
 }
 
-fn default_label<'a>(text: &'a Texts, name: &str) -> Words<'a> {
+fn default_label<'a>(text: &'a Texts, name: &str) -> SafeHtml<'a> {
     match name {
         "name" => text.new_app.name(),
         "description" => text.groups.description(),
@@ -32,6 +34,6 @@ fn default_label<'a>(text: &'a Texts, name: &str) -> Words<'a> {
         "email" => text.person_edit.email(),
         "phone_number" => text.person_edit.phone_number(),
         "locale" => text.person_edit.locale(),
-        other => Words::of(other),
+        other => SafeHtml::escape(other),
     }
 }

@@ -7,10 +7,10 @@ use sha2::{Digest as _, Sha256};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::{Client, View};
 
-use super::{Basis, notes};
+use super::{FormBaseline, notes};
 use crate::http::ApiError;
 use crate::http::middleware::read::FormFields;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 
 /// The name of the hidden input.
 pub(in crate::http) const FIELD: &str = "shown_values";
@@ -51,11 +51,11 @@ struct Field {
     name: &'static str,
     kind: FieldKind,
     value: String,
-    label: Option<Words<'static>>,
+    label: Option<SafeHtml<'static>>,
 }
 
 /// What a submitted form showed: digests of each field and list item, so that large values are not sent twice.
-pub(in crate::http) struct Shown(Vec<u8>);
+pub(in crate::http) struct ShownValues(Vec<u8>);
 
 fn digest(value: &Value) -> Vec<u8> {
     Sha256::digest(value.to_string())[..DIGEST_BYTES].to_vec()
@@ -79,14 +79,14 @@ impl FieldKind {
     }
 }
 
-impl Shown {
+impl ShownValues {
     /// `None` for a form without the hidden input, all of whose fields count as edited.
-    pub(in crate::http) fn of(form: &FormFields) -> Result<Option<Shown>, ApiError> {
+    pub(in crate::http) fn of(form: &FormFields) -> Result<Option<ShownValues>, ApiError> {
         let Some(text) = form.get(FIELD).filter(|_| !mutants::on(Mutant::StaleFormOverwrites)) else {
             return Ok(None);
         };
         match URL_SAFE_NO_PAD.decode(text) {
-            Ok(bytes) if bytes.len().is_multiple_of(DIGEST_BYTES) => Ok(Some(Shown(bytes))),
+            Ok(bytes) if bytes.len().is_multiple_of(DIGEST_BYTES) => Ok(Some(ShownValues(bytes))),
             _ => Err(ApiError::new(400, "invalid", "a hidden field of the form is invalid: reload the page")),
         }
     }
@@ -113,7 +113,7 @@ impl Field {
     }
 
     /// Applies the additions and removals of both sides. `None` if they conflict.
-    fn merge(&self, shown: &Shown, typed: &[String], stored: &[String]) -> Option<Vec<String>> {
+    fn merge(&self, shown: &ShownValues, typed: &[String], stored: &[String]) -> Option<Vec<String>> {
         let position = |item: &String| shown.position(&json!([self.name, item]));
         let is_reordered = !typed.iter().map(|item| position(item).unwrap_or(usize::MAX)).is_sorted();
         let (first, second) = if is_reordered { (typed, stored) } else { (stored, typed) };
@@ -161,7 +161,7 @@ impl Snapshot {
     }
 
     /// Sets the label of the last field, for a form that is generated from a schema.
-    pub(in crate::http) fn labeled(mut self, label: Words<'_>) -> Snapshot {
+    pub(in crate::http) fn labeled(mut self, label: SafeHtml<'_>) -> Snapshot {
         if let Some(field) = self.fields.last_mut() {
             field.label = Some(label.into_owned());
         }
@@ -188,7 +188,7 @@ impl Snapshot {
         self
     }
 
-    pub(in crate::http) fn basis(&self) -> Basis {
+    pub(in crate::http) fn basis(&self) -> FormBaseline {
         let mut bytes = digest(&json!((!self.is_missing).then_some(&self.subject)));
         bytes.extend(self.assumptions.iter().flat_map(digest));
         for Field { name, kind, value, .. } in &self.fields {
@@ -196,19 +196,20 @@ impl Snapshot {
             bytes.extend(digest(&json!([name, items])));
             bytes.extend(items.iter().filter(|_| kind.is_list()).flat_map(|item| digest(&json!([name, item]))));
         }
-        Basis { shown: URL_SAFE_NO_PAD.encode(bytes), ..Basis::default() }
+        FormBaseline { shown: URL_SAFE_NO_PAD.encode(bytes), ..FormBaseline::default() }
     }
 
     /// The fields that have their stored value in this form.
     pub(in crate::http) fn unchanged(&self, form: &FormFields) -> Vec<&'static str> {
-        let unchanged = self.fields.iter().filter(|field| typed(field, form) == field.kind.items(&field.value));
+        let unchanged =
+            self.fields.iter().filter(|field| submitted_items(field, form) == field.kind.items(&field.value));
         unchanged.map(|field| field.name).collect()
     }
 
     /// Brings the changes since the page was loaded into the form. A field in conflict keeps the user's input.
-    pub(in crate::http) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<Basis, ApiError> {
+    pub(in crate::http) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<FormBaseline, ApiError> {
         let mut basis = self.basis();
-        let Some(mut shown) = Shown::of(form)? else { return Ok(basis) };
+        let Some(mut shown) = ShownValues::of(form)? else { return Ok(basis) };
         // A confirmation page shows no notes, so its error gives the reason.
         basis.refusal =
             if self.fields.is_empty() { text.save_bar.outdated() } else { text.one_app.not_saved() }.plain();
@@ -224,7 +225,7 @@ impl Snapshot {
             shown.0.clear();
         }
         for field in &self.fields {
-            let (typed, stored) = (typed(field, form), field.kind.items(&field.value));
+            let (typed, stored) = (submitted_items(field, form), field.kind.items(&field.value));
             let is_confirmed = self.confirmed.contains(&field.name);
             if field.kind == FieldKind::Checkbox && typed == stored {
                 continue;
@@ -246,7 +247,7 @@ impl Snapshot {
     }
 }
 
-fn typed(field: &Field, form: &FormFields) -> Vec<String> {
+fn submitted_items(field: &Field, form: &FormFields) -> Vec<String> {
     match field.kind {
         FieldKind::Choices => form.all(field.name).map(str::to_owned).collect(),
         kind => kind.items(form.get(field.name).unwrap_or_default()),

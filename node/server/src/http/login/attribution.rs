@@ -2,12 +2,13 @@
 //! have the caller's address as their actor, and the user as their subject.
 
 use serde_json::Value;
-use symbolon_core::ask::{Actor, Context, Details, Outcome, Question};
-use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, ShowSecondFactor, UseLink};
+use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, UseLink, VerifySecondFactor};
+use symbolon_core::request::{Actor, AuditDetails, Context, Outcome, Question};
 use symbolon_core::state::{ApiToken, Namespace, View};
 
 /// The actions, other than opening a session, in which an anonymous caller authenticates as the entry's subject.
-const AS_SUBJECT: [&str; 4] = [UseLink::NAME, AddPasskeyByLink::NAME, ShowSecondFactor::NAME, LogInWithPasskey::NAME];
+const AS_SUBJECT: [&str; 4] =
+    [UseLink::NAME, AddPasskeyByLink::NAME, VerifySecondFactor::NAME, LogInWithPasskey::NAME];
 
 /// A sign-in step with the login name of its user, which the step itself has only in encrypted or indirect form.
 pub(in crate::http) struct ForUser<Q>(pub(in crate::http) String, pub(in crate::http) Q);
@@ -21,7 +22,7 @@ impl<Q: Question> Question for ForUser<Q> {
         self.0.clone()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         self.1.details(before)
     }
 

@@ -1,21 +1,21 @@
-//! The browser, the operating system and the network address of a sign-in. People recognise their sessions by them. Nothing is decided by them, since
-//! a browser can send any `User-Agent`.
+//! Records the browser, operating system and IP address of a sign-in, so that users can recognize their sessions. No
+//! decision depends on them, because a browser can send any `User-Agent`.
 
 use std::net::IpAddr;
 
 use hyper::HeaderMap;
 use hyper::header::USER_AGENT;
-use symbolon_core::ask::Actor;
 use symbolon_core::login::{ListSession, Session};
+use symbolon_core::request::Actor;
 use symbolon_core::state::ListedSession;
 
 use crate::http::App;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 use crate::runtime::task;
 
 /// With less free disk space than this, new sessions are not listed. The rest is left to writes that matter, because a
 /// node whose writes fail stops serving.
-const LEAST_ROOM_BYTES: u64 = 64 << 20;
+const MIN_FREE_BYTES: u64 = 64 << 20;
 
 /// A browser or an operating system: its number, a word in its `User-Agent`, and its name. Stored sessions have the number, from 1 to 15, so it never
 /// changes. Many browsers also send the words of others, so the first match counts.
@@ -51,7 +51,7 @@ pub(in crate::http) struct SignInSource {
 
 impl SignInSource {
     /// The entry of this session in the list of its user.
-    pub(in crate::http) fn of(self, session: &Session) -> ListedSession {
+    pub(in crate::http) fn to_listed(self, session: &Session) -> ListedSession {
         let Session { sid, authenticated, expires, .. } = *session;
         ListedSession { sid, since: authenticated, expires, browser: self.browser, address: self.address }
     }
@@ -65,31 +65,32 @@ pub(in crate::http) fn names(number: u8) -> (Option<&'static str>, Option<&'stat
 }
 
 /// Describes a browser and its system in a few words, such as `Firefox on Linux`.
-pub(in crate::http) fn words(text: &Texts, number: u8) -> Words<'_> {
+pub(in crate::http) fn describe(text: &Texts, number: u8) -> SafeHtml<'_> {
     match names(number) {
         (Some(browser), Some(system)) => text.sessions.browser_on(browser, system),
-        (Some(browser), None) => Words::of(browser),
+        (Some(browser), None) => SafeHtml::escape(browser),
         (None, Some(system)) => text.sessions.unknown_on(system),
         (None, None) => text.sessions.unknown(),
     }
 }
 
-fn number(headers: &HeaderMap) -> u8 {
-    let says = headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let find =
-        |table: &[UserAgentPattern]| table.iter().find(|known| says.contains(known.1)).map_or(0, |known| known.0);
+fn user_agent_code(headers: &HeaderMap) -> u8 {
+    let user_agent = headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let find = |table: &[UserAgentPattern]| {
+        table.iter().find(|known| user_agent.contains(known.1)).map_or(0, |known| known.0)
+    };
     find(BROWSERS) << 4 | find(SYSTEMS)
 }
 
 impl App {
     /// The browser and the network address of a request. The address is left out where it may be that of a proxy, which would mislead people.
-    pub(in crate::http) fn place_of(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
-        SignInSource { browser: number(headers), address: self.callers.are_known().then_some(address) }
+    pub(in crate::http) fn source_of(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
+        SignInSource { browser: user_agent_code(headers), address: self.callers.are_known().then_some(address) }
     }
 
     /// Adds a new session to the list of its user. The sign-in does not wait for this, so it also works where nothing can be written.
     pub(in crate::http) fn list_session(&self, session: &Session, SignInSource { browser, address }: SignInSource) {
-        if self.storage.room().is_some_and(|room| room.free_bytes < LEAST_ROOM_BYTES) {
+        if self.storage.room().is_some_and(|space| space.free_bytes < MIN_FREE_BYTES) {
             return;
         }
         let (handle, actor) = (self.handle.clone(), Actor::User(session.user.clone()));
@@ -107,11 +108,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn browsers_are_told_apart_by_what_they_say_of_themselves() {
-        let named = |says: &str| {
+    fn browsers_are_identified_by_user_agent() {
+        let named = |user_agent: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert(USER_AGENT, says.parse().expect("a header"));
-            names(number(&headers))
+            headers.insert(USER_AGENT, user_agent.parse().expect("a header"));
+            names(user_agent_code(&headers))
         };
         let firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
         assert_eq!(named(firefox), (Some("Firefox"), Some("Linux")));

@@ -1,4 +1,4 @@
-//! The page on which a person allows an app what it asks for.
+//! The consent page, on which a user approves the scopes and claims that an app requests.
 
 use std::net::SocketAddr;
 
@@ -6,27 +6,29 @@ use askama::Template;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::Response;
 use hyper::HeaderMap;
-use symbolon_core::ask::Actor;
-use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize};
+use symbolon_core::oauth::{Authorization, Authorize, ConsentPrompt, GrantConsent};
+use symbolon_core::request::Actor;
 
-use super::people::{back, go, go_on, in_a_moment, letter_of, not_now, render, with_logo};
 use super::session::{SameOrigin, cookie_of, open};
 use super::shown_user;
+use super::sign_in_pages::{
+    continue_to, initial_of, render, retry_page, return_to_app, see_other, unavailable_page, with_logo,
+};
 use crate::http::ApiError;
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::pages::{Pages, Site, app_logos};
-use crate::i18n::{Texts, Words};
+use crate::http::pages::{PageContext, Site, app_logos};
+use crate::i18n::{SafeHtml, Texts};
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/consent", get(show).post(answer))
+    Routes::new().route("/ui/consent", get(show).post(submit))
 }
 
 #[derive(Template)]
 #[template(path = "consent.html")]
 struct ConsentPage<'a> {
     site: Site,
-    asking: &'a Asking,
+    asking: &'a ConsentPrompt,
     letters: [String; 2],
     logo: Option<String>,
     asks: Vec<ConsentItem<'a>>,
@@ -34,13 +36,13 @@ struct ConsentPage<'a> {
 
 /// One thing that an app asks for, in words.
 struct ConsentItem<'a> {
-    title: Words<'a>,
-    detail: Words<'a>,
+    title: SafeHtml<'a>,
+    detail: SafeHtml<'a>,
     is_new: bool,
 }
 
 async fn show(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
@@ -49,21 +51,28 @@ async fn show(
     let question = Authorize::new(&query, cookie_of(&app, &headers));
     match app.authorize(peer.ip(), question).await {
         Ok((Authorization::Consent(asking), _)) => {
-            let letters = [letter_of(&asking.app.name), letter_of(&asking.user)];
-            let logo = app_logos::of_request(&app.handle.view(), &asking.app);
-            let page =
-                ConsentPage { site: app.site(), letters, logo, asks: asks(&app.text, &asking), asking: &asking };
+            let letters = [initial_of(&asking.app.name), initial_of(&asking.user)];
+            let logo = app_logos::request_url(&app.handle.view(), &asking.app);
+            let page = ConsentPage {
+                site: app.site(),
+                letters,
+                logo,
+                asks: consent_items(&app.text, &asking),
+                asking: &asking,
+            };
             with_logo(render(&page), Some(&asking.app))
         }
-        Ok((Authorization::SignIn { request, .. }, _)) => go(&format!("{}/ui/sign-in?{request}", app.site().root)),
-        Ok((Authorization::NotNow(why), _)) => in_a_moment(&app, why),
-        Ok((other, _)) => back(&app, &other),
-        Err(unavailable) => in_a_moment(&app, &unavailable.to_string()),
+        Ok((Authorization::SignIn { request, .. }, _)) => {
+            see_other(&format!("{}/ui/sign-in?{request}", app.site().root))
+        }
+        Ok((Authorization::NotNow(why), _)) => retry_page(&app, why),
+        Ok((other, _)) => return_to_app(&app, &other),
+        Err(unavailable) => retry_page(&app, &unavailable.to_string()),
     }
 }
 
-async fn answer(
-    app: Pages,
+async fn submit(
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
     headers: HeaderMap,
@@ -82,10 +91,10 @@ async fn answer(
             {
                 return Ok(refusal);
             }
-            let question = Allow { request: request.clone(), cookie };
+            let question = GrantConsent { request: request.clone(), cookie };
             match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
                 Ok((next, _)) => next,
-                Err(unavailable) => return Ok(not_now(&app, &unavailable.to_string())),
+                Err(unavailable) => return Ok(unavailable_page(&app, &unavailable.to_string())),
             }
         }
         (Some("deny"), _) => Some(Authorize::refusal(&request)),
@@ -93,12 +102,16 @@ async fn answer(
     };
     // Without a valid answer the request begins again, and leads to this page.
     let next = format!("{root}/authorize?{}", next.unwrap_or(request));
-    Ok(go_on(&app, app.text.consent.thanks(), next))
+    Ok(continue_to(&app, app.text.consent.thanks(), next))
 }
 
 /// The title and the detail that describe a scope to people.
-pub(in crate::http) fn words_of<'a>(text: &'a Texts, name: &str, description: &str) -> (Words<'a>, Words<'a>) {
-    let (text, nothing) = (&text.scopes, || Words::of(""));
+pub(in crate::http) fn describe_scope<'a>(
+    text: &'a Texts,
+    name: &str,
+    description: &str,
+) -> (SafeHtml<'a>, SafeHtml<'a>) {
+    let (text, nothing) = (&text.scopes, || SafeHtml::escape(""));
     match name {
         "openid" => (text.openid(), text.openid_detail()),
         "profile" => (text.profile(), text.profile_detail()),
@@ -107,40 +120,40 @@ pub(in crate::http) fn words_of<'a>(text: &'a Texts, name: &str, description: &s
         "address" => (text.address(), nothing()),
         "groups" => (text.groups(), nothing()),
         "offline_access" => (text.offline_access(), text.offline_access_detail()),
-        _ if description.is_empty() => (Words::of(name), nothing()),
-        _ => (Words::of(description), Words::of(name)),
+        _ if description.is_empty() => (SafeHtml::escape(name), nothing()),
+        _ => (SafeHtml::escape(description), SafeHtml::escape(name)),
     }
 }
 
 /// The place of a scope in a list for people: the usual ones first, and `offline_access` at the end.
-pub(in crate::http) fn place_of(name: &str) -> usize {
+pub(in crate::http) fn scope_order(name: &str) -> usize {
     let usual = ["openid", "profile", "email", "phone", "address", "groups"];
     let others = usual.len();
     usual.iter().position(|usual| *usual == name).unwrap_or(others + usize::from(name == "offline_access"))
 }
 
 /// What the app asks for, in words.
-fn asks<'a>(text: &'a Texts, asking: &Asking) -> Vec<ConsentItem<'a>> {
+fn consent_items<'a>(text: &'a Texts, asking: &ConsentPrompt) -> Vec<ConsentItem<'a>> {
     let mut scopes: Vec<_> = asking.scopes.iter().collect();
-    scopes.sort_by_key(|(name, ..)| place_of(name));
+    scopes.sort_by_key(|(name, ..)| scope_order(name));
     let scopes = scopes.into_iter().map(|(name, description, is_new)| {
-        let (title, detail) = words_of(text, name, description);
+        let (title, detail) = describe_scope(text, name, description);
         ConsentItem { title, detail, is_new: *is_new }
     });
     let claims: Vec<&str> = asking.claims.iter().map(String::as_str).collect();
     let named = (!claims.is_empty()).then(|| ConsentItem {
         title: text.scopes.claims(),
-        detail: Words::of(&claims.join(", ")),
+        detail: SafeHtml::escape(&claims.join(", ")),
         is_new: false,
     });
-    let one_by_one = asking.details.iter().map(|(kind, said)| {
-        let (title, detail) = (Words::of(kind), Words::of(said));
+    let details = asking.details.iter().map(|(kind, summary)| {
+        let (title, detail) = (SafeHtml::escape(kind), SafeHtml::escape(summary));
         ConsentItem { title, detail, is_new: false }
     });
     let server = asking.mcp.iter().map(|mcp| ConsentItem {
         title: text.consent.mcp_server(&mcp.server),
-        detail: Words::of(&mcp.resource),
+        detail: SafeHtml::escape(&mcp.resource),
         is_new: false,
     });
-    server.chain(one_by_one).chain(scopes).chain(named).collect()
+    server.chain(details).chain(scopes).chain(named).collect()
 }

@@ -1,5 +1,6 @@
-//! People who forgot their password ask here for a mail with a link, and get one if they may reset it themselves. The answer is the same for all
-//! names, and is sent before the name is looked up, so nobody learns from it who has an account.
+//! The page on which users request a password reset link by email, which they receive if they may reset their own
+//! password. To prevent account enumeration, the response is the same for every name and does not wait for the
+//! lookup.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -8,39 +9,39 @@ use askama::Template;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_core::ask::{Actor, Question};
-use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, Forgotten};
+use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, RequestedResetLink};
+use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::Activity;
 
 use super::pending;
-use super::people::{after_form, again, go, not_now, or_account, render};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
+use super::sign_in_pages::{after_form, or_account, reject_form, render, see_other, unavailable_page};
 use crate::date::Zone;
 use crate::http::console::browser_zone;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::pages::mails::{About, Recipient};
-use crate::http::pages::{Pages, Site};
+use crate::http::pages::mails::{MailKind, Recipient};
+use crate::http::pages::{PageContext, Site};
 use crate::http::{ApiError, App};
-use crate::i18n::Words;
+use crate::i18n::SafeHtml;
 use crate::net::callers::network;
 use crate::runtime::task;
 
 /// The most reset mails that one person gets in a burst, whichever name or address the requests use.
-const MAILS: u64 = 3;
+const MAIL_BURST: u64 = 3;
 /// The time until one more mail is allowed. It is multiplied by the number of nodes, since each counts separately.
 const MAIL_REFILL_MS: u64 = 20 * 60 * 1000;
 /// Requests in one burst from one network address, for any names. They are counted only where the addresses of callers are known.
-const ASKED_FROM_ADDRESS: u64 = 20;
-const ASKED_FROM_ADDRESS_REFILL_MS: u64 = 60 * 1000;
+const ADDRESS_BURST: u64 = 20;
+const ADDRESS_REFILL_MS: u64 = 60 * 1000;
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/forgot-password", get(show).post(ask))
+    Routes::new().route("/ui/forgot-password", get(show).post(submit))
 }
 
-/// Limits the mails to people who forgot their password.
-pub(in crate::http) struct Reminders {
+/// The rate limits on password reset emails.
+pub(in crate::http) struct ResetMailLimits {
     /// The limit per login name. The answer hides that it was reached, which would reveal that two names belong to one
     /// person.
     to_user: Limiter<String>,
@@ -48,9 +49,9 @@ pub(in crate::http) struct Reminders {
     from_address: Limiter<IpAddr>,
 }
 
-impl Reminders {
-    pub(in crate::http) fn new(key: LimitKey) -> Reminders {
-        Reminders { to_user: Limiter::new(MAILS, key), from_address: Limiter::new(ASKED_FROM_ADDRESS, key) }
+impl ResetMailLimits {
+    pub(in crate::http) fn new(key: LimitKey) -> ResetMailLimits {
+        ResetMailLimits { to_user: Limiter::new(MAIL_BURST, key), from_address: Limiter::new(ADDRESS_BURST, key) }
     }
 }
 
@@ -59,7 +60,7 @@ impl Reminders {
 struct ForgotPage<'a> {
     site: Site,
     request: &'a str,
-    problem: Option<Words<'a>>,
+    problem: Option<SafeHtml<'a>>,
 }
 
 #[derive(Template)]
@@ -70,18 +71,18 @@ struct SentPage<'a> {
     typed: &'a str,
 }
 
-async fn show(app: Pages, RawQuery(query): RawQuery) -> Response {
+async fn show(app: PageContext, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let request = or_account(&query);
     match app.mailer.is_there() {
         true => pending::remember(&app, request, render(&ForgotPage { site: app.site(), request, problem: None })),
         // The sign-in page says whom to ask.
-        false => go(&format!("{}/ui/sign-in?{request}", app.site().root)),
+        false => see_other(&format!("{}/ui/sign-in?{request}", app.site().root)),
     }
 }
 
-async fn ask(
-    app: Pages,
+async fn submit(
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
     request: Request,
@@ -91,18 +92,18 @@ async fn ask(
     let field = |name: &str| form.get(name).unwrap_or_default();
     let (query, typed) = (or_account(field("request")), field("username").trim());
     let app = app.for_request(query);
-    let wrong = |problem| again(&ForgotPage { site: app.site(), request: query, problem: Some(problem) });
+    let wrong = |problem| reject_form(&ForgotPage { site: app.site(), request: query, problem: Some(problem) });
     if typed.is_empty() || typed.len() > MAX_USERNAME_BYTES {
         return Ok(wrong(app.text.forgot.nobody()));
     }
     if !app.mailer.is_there() {
-        return Ok(go(&format!("{}/ui/sign-in?{query}", app.site().root)));
+        return Ok(see_other(&format!("{}/ui/sign-in?{query}", app.site().root)));
     }
     if !app.handle.view().may(Activity::Issue(app.clock.now())) {
-        return Ok(not_now(&app, "this node is not ready"));
+        return Ok(unavailable_page(&app, "this node is not ready"));
     }
-    let refill_ms = ASKED_FROM_ADDRESS_REFILL_MS * app.nodes();
-    let Reminders { from_address, .. } = &app.reminders;
+    let refill_ms = ADDRESS_REFILL_MS * app.nodes();
+    let ResetMailLimits { from_address, .. } = &app.reset_mail_limits;
     if app.callers.are_known() && !from_address.allows(network(peer.ip()), refill_ms, app.clock.now().tick) {
         let why = "too many password reset requests from this IP address";
         app.note_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), why);
@@ -110,12 +111,18 @@ async fn ask(
     }
     let page = after_form(&SentPage { site: app.site(), request: query, typed });
     let question = ForgotPasswordForApp { typed: typed.to_owned(), app: pending::client_of(query) };
-    task::spawn(remind((*app).clone(), peer.ip(), question, app.accepted.clone(), zone));
+    task::spawn(send_reset_mail((*app).clone(), peer.ip(), question, app.accepted.clone(), zone));
     Ok(page)
 }
 
 /// Sends the mail, if there is one to send. If not, the audit trail says why, but does not repeat a name that nobody has.
-async fn remind(app: Arc<App>, address: IpAddr, question: ForgotPasswordForApp, accepted: String, zone: Zone) {
+async fn send_reset_mail(
+    app: Arc<App>,
+    address: IpAddr,
+    question: ForgotPasswordForApp,
+    accepted: String,
+    zone: Zone,
+) {
     let actor = Actor::Anonymous(address.to_string());
     let known = {
         let (view, typed) = (app.handle.view(), &question.typed);
@@ -127,7 +134,7 @@ async fn remind(app: Arc<App>, address: IpAddr, question: ForgotPasswordForApp, 
         Ok((found, _)) => found,
         Err(unavailable) => return refuse(&unavailable.to_string()),
     };
-    let Some(Forgotten { user, email, link }) = found else {
+    let Some(RequestedResetLink { user, email, link }) = found else {
         return refuse(match known.is_empty() {
             true => "no user has this username or verified email address",
             false => {
@@ -137,7 +144,7 @@ async fn remind(app: Arc<App>, address: IpAddr, question: ForgotPasswordForApp, 
         });
     };
     let now = app.clock.now().tick;
-    if !app.reminders.to_user.allows(user.clone(), MAIL_REFILL_MS * app.nodes(), now) {
+    if !app.reset_mail_limits.to_user.allows(user.clone(), MAIL_REFILL_MS * app.nodes(), now) {
         return refuse("too many password reset emails were sent to this user recently");
     }
     app.note(&actor, ForgotPassword::NAME, user.clone());
@@ -145,6 +152,6 @@ async fn remind(app: Arc<App>, address: IpAddr, question: ForgotPasswordForApp, 
         Recipient { user, email },
         &accepted,
         zone,
-        &About::Forgotten((&link).into()),
+        &MailKind::ForgotPassword((&link).into()),
     ));
 }

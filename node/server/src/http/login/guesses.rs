@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use symbolon_core::ask::{Context, Details, Outcome, Question};
 use symbolon_core::login::LoginFault;
-use symbolon_core::state::{KnownCutoffs, Subject, View};
+use symbolon_core::request::{AuditDetails, Context, Outcome, Question};
+use symbolon_core::state::{CutoffSubject, KnownCutoffs, View};
 use symbolon_core::time::Wall;
 
 use crate::http::App;
@@ -23,7 +23,7 @@ const GUESSES_FROM_ADDRESS: u64 = 50;
 const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 
 /// Counts wrong passwords and codes.
-pub(in crate::http) struct Guesses {
+pub(in crate::http) struct GuessLimits {
     /// By login name, for all browsers in which the user never signed in. Unknown names are counted in the same way, so
     /// that the limit does not reveal which users exist.
     by_name: Limiter<String>,
@@ -36,9 +36,9 @@ pub(in crate::http) struct Guesses {
     key: LimitKey,
 }
 
-impl Guesses {
-    pub(in crate::http) fn new(key: LimitKey) -> Guesses {
-        Guesses {
+impl GuessLimits {
+    pub(in crate::http) fn new(key: LimitKey) -> GuessLimits {
+        GuessLimits {
             by_name: Limiter::new(GUESSES, key),
             by_address: Limiter::new(GUESSES_FROM_ADDRESS, key),
             by_browser: Limiter::new(GUESSES, key),
@@ -61,12 +61,12 @@ enum Guesser {
 
 /// Identifies the set of a user's known browsers. A cutoff invalidates their cookies, and so starts a new set.
 fn browsers_of(view: &View, user: &str) -> (String, String) {
-    (user.to_owned(), KnownCutoffs(vec![view.cutoff_names(Subject::User(user))]).to_text())
+    (user.to_owned(), KnownCutoffs(vec![view.cutoff_names(CutoffSubject::User(user))]).to_text())
 }
 
 /// The tokens of one attempt. Dropping the reservation returns them, unless the attempt was a wrong guess.
 pub(in crate::http) struct Reservation {
-    guesses: Arc<Guesses>,
+    guesses: Arc<GuessLimits>,
     guesser: Guesser,
     nodes: u64,
     is_wrong: AtomicBool,
@@ -92,7 +92,7 @@ impl App {
             guesses.by_name.allows(name.clone(), refill_ms, now).then_some(())?;
             let address_refill_ms = GUESS_FROM_ADDRESS_REFILL_MS * nodes;
             if network.is_some_and(|network| !guesses.by_address.allows(network, address_refill_ms, now)) {
-                guesses.by_name.give_back(&name, refill_ms);
+                guesses.by_name.refund(&name, refill_ms);
                 return None;
             }
             Guesser::Unknown { name, network }
@@ -117,11 +117,11 @@ impl Drop for Reservation {
         }
         let refill_ms = GUESS_REFILL_MS * self.nodes;
         match &self.guesser {
-            Guesser::KnownBrowser { cookie, .. } => self.guesses.by_browser.give_back(cookie, refill_ms),
+            Guesser::KnownBrowser { cookie, .. } => self.guesses.by_browser.refund(cookie, refill_ms),
             Guesser::Unknown { name, network } => {
-                self.guesses.by_name.give_back(name, refill_ms);
+                self.guesses.by_name.refund(name, refill_ms);
                 if let Some(network) = network {
-                    self.guesses.by_address.give_back(network, GUESS_FROM_ADDRESS_REFILL_MS * self.nodes);
+                    self.guesses.by_address.refund(network, GUESS_FROM_ADDRESS_REFILL_MS * self.nodes);
                 }
             }
         }
@@ -143,7 +143,7 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question fo
         self.0.subject()
     }
 
-    fn details(&self, before: &View) -> Details {
+    fn details(&self, before: &View) -> AuditDetails {
         self.0.details(before)
     }
 

@@ -7,19 +7,19 @@ use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::admin::{INVITATION_PATH, InvitationFault, ReadInvitation, UseInvitation};
-use symbolon_core::ask::Question;
+use symbolon_core::request::Question;
 use symbolon_core::state::{InvitationStatus, UserInvitation};
 use zeroize::Zeroizing;
 
-use super::people::{go, in_a_moment, not_now, render, sign_in_for, stop};
-use super::second_step;
+use super::second_factor;
 use super::session::SameOrigin;
-use super::sign_in::{SignInStep, Visitor};
+use super::sign_in::{SignInContext, SignInStep};
+use super::sign_in_pages::{problem_page, render, retry_page, see_other, sign_in_for, unavailable_page};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::middleware::limit::{LimitKey, Limiter};
-use crate::http::middleware::read::{self, Named, soon};
+use crate::http::middleware::read::{self, PathParams, brief_wait};
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::pages::{Pages, Site};
+use crate::http::pages::{PageContext, Site};
 use crate::net::callers::network;
 
 /// Unsuccessful attempts in one burst, and the milliseconds after which one more is allowed.
@@ -45,15 +45,15 @@ impl InvitationAttempts {
     }
 }
 
-fn caller(app: &Pages, address: IpAddr, secret: &str) -> Caller {
+fn caller(app: &PageContext, address: IpAddr, secret: &str) -> Caller {
     (network(address), app.handle.view().find_invitation(secret).map(|(id, _)| id))
 }
 
 /// Counts an attempt. Returns the page to show instead if there were too many.
-fn rate_limit(app: &Pages, caller: &Caller) -> Option<Response> {
+fn rate_limit(app: &PageContext, caller: &Caller) -> Option<Response> {
     let is_allowed = app.invitation_attempts.0.allows(caller.clone(), REFILL_MS, app.clock.now().tick);
     let text = &app.text.join;
-    (!is_allowed).then(|| stop(app, StatusCode::TOO_MANY_REQUESTS, text.too_many(), text.too_many_lead()))
+    (!is_allowed).then(|| problem_page(app, StatusCode::TOO_MANY_REQUESTS, text.too_many(), text.too_many_lead()))
 }
 
 #[derive(Template)]
@@ -62,7 +62,7 @@ struct JoinPage<'a> {
     site: Site,
     /// The path to which the form is submitted.
     action: String,
-    typed: Typed<'a>,
+    typed: SignUpInput<'a>,
     min_password_chars: usize,
     /// The field that was refused, by its name in [`InvitationFault::Invalid`], and the reason.
     problem: Option<(&'a str, String)>,
@@ -70,7 +70,7 @@ struct JoinPage<'a> {
 
 /// The entries that the form shows again.
 #[derive(Clone, Copy, Default)]
-struct Typed<'a> {
+struct SignUpInput<'a> {
     username: &'a str,
     name: &'a str,
     email: &'a str,
@@ -82,7 +82,7 @@ impl JoinPage<'_> {
     }
 }
 
-fn page(app: &Pages, secret: &str, typed: Typed<'_>, problem: Option<(&str, String)>) -> Response {
+fn page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, problem: Option<(&str, String)>) -> Response {
     let (site, min_password_chars) = (app.site(), app.handle.view().min_password_chars());
     let action = site.at(&format!("{INVITATION_PATH}{secret}"));
     let status = if problem.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
@@ -90,21 +90,21 @@ fn page(app: &Pages, secret: &str, typed: Typed<'_>, problem: Option<(&str, Stri
 }
 
 /// The page for a request that created no account.
-fn refusal(app: &Pages, secret: &str, typed: Typed<'_>, fault: &InvitationFault) -> Response {
+fn refusal(app: &PageContext, secret: &str, typed: SignUpInput<'_>, fault: &InvitationFault) -> Response {
     let (link, join) = (&app.text.link, &app.text.join);
     match fault {
         InvitationFault::Invalid(invalid) => {
             page(app, secret, typed, Some((&invalid.field, app.text.say(&invalid.problem).into_owned())))
         }
-        InvitationFault::Unknown => stop(app, StatusCode::NOT_FOUND, link.damaged(), link.damaged_lead()),
+        InvitationFault::Unknown => problem_page(app, StatusCode::NOT_FOUND, link.damaged(), link.damaged_lead()),
         InvitationFault::Closed(InvitationStatus::Expired) => {
-            stop(app, StatusCode::GONE, link.ended(), link.ended_lead())
+            problem_page(app, StatusCode::GONE, link.ended(), link.ended_lead())
         }
         InvitationFault::Closed(_) => {
-            stop(app, StatusCode::GONE, link.used(), join.closed_lead(app.site().at("/ui/my-apps")))
+            problem_page(app, StatusCode::GONE, link.used(), join.closed_lead(app.site().at("/ui/my-apps")))
         }
-        InvitationFault::DirectoryUnreachable => not_now(app, &fault.to_string()),
-        InvitationFault::NotReady => in_a_moment(app, &fault.to_string()),
+        InvitationFault::DirectoryUnreachable => unavailable_page(app, &fault.to_string()),
+        InvitationFault::NotReady => retry_page(app, &fault.to_string()),
     }
 }
 
@@ -114,12 +114,12 @@ fn trimmed(secret: &str) -> Zeroizing<String> {
 }
 
 async fn show(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(secret): Named,
+    PathParams(secret): PathParams,
     headers: HeaderMap,
 ) -> Response {
-    let (secret, visitor) = (trimmed(&secret), Visitor::in_browser(&app, peer.ip(), &headers));
+    let (secret, visitor) = (trimmed(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
     let caller = caller(&app, peer.ip(), &secret);
     if caller.1.is_none()
         && let Some(instead) = rate_limit(&app, &caller)
@@ -127,21 +127,21 @@ async fn show(
         return instead;
     }
     match app.ask(visitor.actor(), ReadInvitation { secret: secret.clone() }, None).await {
-        Ok((Ok(()), _)) => page(&app, &secret, Typed::default(), None),
-        Ok((Err(fault), _)) => refusal(&app, &secret, Typed::default(), &fault),
-        Err(unavailable) => in_a_moment(&app, &unavailable.to_string()),
+        Ok((Ok(()), _)) => page(&app, &secret, SignUpInput::default(), None),
+        Ok((Err(fault), _)) => refusal(&app, &secret, SignUpInput::default(), &fault),
+        Err(unavailable) => retry_page(&app, &unavailable.to_string()),
     }
 }
 
 async fn join(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
-    Named(secret): Named,
+    PathParams(secret): PathParams,
     headers: HeaderMap,
     request: Request,
 ) -> Response {
-    let (secret, visitor) = (trimmed(&secret), Visitor::in_browser(&app, peer.ip(), &headers));
+    let (secret, visitor) = (trimmed(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
     let caller = caller(&app, peer.ip(), &secret);
     if let Some(instead) = rate_limit(&app, &caller) {
         return instead;
@@ -151,7 +151,7 @@ async fn join(
         Err(error) => return error.into_response(),
     };
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let typed = Typed { username: field("username"), name: field("name"), email: field("email") };
+    let typed = SignUpInput { username: field("username"), name: field("name"), email: field("email") };
     // The core refuses the empty password, after it has checked the invitation.
     let is_too_long = field("password").len() > MAX_PASSWORD_BYTES;
     let password = Zeroizing::new(if is_too_long { "" } else { field("password") }.to_owned());
@@ -163,9 +163,9 @@ async fn join(
         password: password.clone(),
     };
     // Waiting for reachable peers shortens the time in which they can accept the same use again.
-    match app.ask(visitor.actor(), question, Some(soon())).await {
+    match app.ask(visitor.actor(), question, Some(brief_wait())).await {
         Ok((Ok(user), _)) => {
-            app.invitation_attempts.0.give_back(&caller, REFILL_MS);
+            app.invitation_attempts.0.refund(&caller, REFILL_MS);
             sign_in(&app, visitor, &user, password).await
         }
         Ok((Err(InvitationFault::Invalid(invalid)), _)) if is_too_long && invalid.field == "password" => {
@@ -179,19 +179,21 @@ async fn join(
             }
             refusal(&app, &secret, typed, &fault)
         }
-        Err(unavailable) => not_now(&app, &unavailable.to_string()),
+        Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
 }
 
 /// Signs the new user in as the sign-in page does, so that the same policies apply.
-async fn sign_in(app: &Pages, visitor: Visitor<'_>, user: &str, password: Zeroizing<String>) -> Response {
+async fn sign_in(app: &PageContext, visitor: SignInContext<'_>, user: &str, password: Zeroizing<String>) -> Response {
     match visitor.log_in(user, password).await {
-        Ok(Ok(SignInStep::In(_, cookies))) => {
-            let mut response = go(&app.site().at(FIRST_PAGE));
+        Ok(Ok(SignInStep::Complete(_, cookies))) => {
+            let mut response = see_other(&app.site().at(FIRST_PAGE));
             cookies.set(response.headers_mut());
             response
         }
-        Ok(Ok(SignInStep::Half(ticket))) => second_step::begin(app, &format!("to={FIRST_PAGE}"), &ticket, false),
+        Ok(Ok(SignInStep::NeedsSecondFactor(ticket))) => {
+            second_factor::begin(app, &format!("to={FIRST_PAGE}"), &ticket, false)
+        }
         // The account exists, so the form must not be submitted again.
         Ok(Err(_)) | Err(_) => sign_in_for(app, FIRST_PAGE),
     }

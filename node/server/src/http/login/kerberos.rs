@@ -10,19 +10,21 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue, SET_COOKIE, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
-use symbolon_core::ask::{Actor, Question};
-use symbolon_core::login::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, Passed, TokenFault};
+use symbolon_core::login::{
+    FirstFactorResult, KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault,
+};
 use symbolon_core::oauth::NeedsFreshSignIn;
+use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::View;
 use zeroize::Zeroizing;
 
-use super::people::{go_on, not_now, or_account, own_page, page, show, signed_in};
 use super::session::cookie_of;
-use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
+use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
+use super::sign_in_pages::{continue_to, or_account, own_page, page, show, signed_in, unavailable_page};
 use crate::http::middleware::limit::{LimitKey, Limiter};
-use crate::http::middleware::read::soon;
+use crate::http::middleware::read::brief_wait;
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::pages::Pages;
+use crate::http::pages::PageContext;
 use crate::http::{ApiError, App};
 use crate::net::callers::network;
 use crate::runtime::ports::{AcceptError, Acceptor, VerifiedTicket};
@@ -104,7 +106,7 @@ pub(super) async fn is_offered(app: &App, peer: SocketAddr, query: &str) -> bool
 /// Adds the cookie that keeps the sign-in page from undoing a sign-out.
 pub(super) fn mark_signed_out(app: &App, mut response: Response) -> Response {
     if app.handle.view().directory().is_some_and(|directory| !directory.kerberos_realm.is_empty()) {
-        let cookie = app.set_cookie(&app.own_name(SIGNED_OUT), "1", "Lax", SIGNED_OUT_MAX_AGE_S);
+        let cookie = app.set_cookie(&app.cookie_name(SIGNED_OUT), "1", "Lax", SIGNED_OUT_MAX_AGE_S);
         response.headers_mut().append(SET_COOKIE, cookie);
     }
     response
@@ -112,15 +114,15 @@ pub(super) fn mark_signed_out(app: &App, mut response: Response) -> Response {
 
 /// The sign-in page. It requests a ticket if Kerberos sign-in is automatic for this browser.
 pub(super) async fn sign_in_page(
-    app: Pages,
+    app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
     let request = or_account(query.as_deref().unwrap_or_default());
     // A user who returns from the second factor has abandoned that sign-in, and may want another account.
-    let has_signed_out = [SIGNED_OUT, TICKET].iter().any(|name| visitor.own_cookie(name).is_some());
+    let has_signed_out = [SIGNED_OUT, TICKET_COOKIE].iter().any(|name| visitor.own_cookie(name).is_some());
     let question = MayNegotiate { cookie: cookie_of(&app, &headers), has_signed_out };
     let is_automatic = is_offered(&app, peer.0, request).await
         && matches!(app.ask(visitor.actor(), question, None).await, Ok((true, _)));
@@ -136,7 +138,7 @@ pub(super) async fn sign_in_page(
 
 /// The target of the Kerberos button, and the entry point for scripts.
 async fn choose_kerberos(
-    app: Pages,
+    app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
@@ -146,7 +148,9 @@ async fn choose_kerberos(
         return page(&app, peer, request, "", Some(app.text.upstreams.unknown())).await;
     }
     match token(&headers) {
-        Some(token) => respond(&app, Visitor::in_browser(&app, peer.ip(), &headers), peer, request, token).await,
+        Some(token) => {
+            respond(&app, SignInContext::in_browser(&app, peer.ip(), &headers), peer, request, token).await
+        }
         None => challenge(page(&app, peer, request, "", Some(app.text.kerberos.no_ticket())).await),
     }
 }
@@ -168,8 +172,8 @@ fn challenge(mut form: Response) -> Response {
 
 /// Signs the user in, or shows the form without a challenge, so that the browser does not try again.
 async fn respond(
-    app: &Pages,
-    visitor: Visitor<'_>,
+    app: &PageContext,
+    visitor: SignInContext<'_>,
     peer: ConnectInfo<SocketAddr>,
     request: &str,
     token: Result<NegotiateToken, TokenFault>,
@@ -185,7 +189,7 @@ async fn respond(
         let reply = reply.and_then(|reply| HeaderValue::try_from([SCHEME, &STANDARD.encode(reply)].join(" ")).ok());
         response.headers_mut().extend(reply.map(|reply| (WWW_AUTHENTICATE, reply)));
         if visitor.own_cookie(SIGNED_OUT).is_some() {
-            response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.own_name(SIGNED_OUT), "", "Lax", 0));
+            response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(SIGNED_OUT), "", "Lax", 0));
         }
         Ok::<_, Failure>(response)
     };
@@ -199,7 +203,7 @@ async fn respond(
     }
     let text = &app.text.kerberos;
     let problem = match failure {
-        Failure::Refused(fault @ KerberosFault::NotReady) => return not_now(app, &fault.to_string()),
+        Failure::Refused(fault @ KerberosFault::NotReady) => return unavailable_page(app, &fault.to_string()),
         Failure::Token(TokenFault::NotKerberos) => text.no_ticket(),
         Failure::Token(TokenFault::TooLarge) => text.too_large(),
         Failure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => text.no_user(),
@@ -216,7 +220,7 @@ async fn respond(
 }
 
 /// Passes the token to the acceptor, unless too many from this address were invalid.
-async fn verify(visitor: Visitor<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, Failure> {
+async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, Failure> {
     let (app, Negotiator { acceptor, failures, .. }) = (visitor.app, &visitor.app.negotiator);
     let acceptor = acceptor.as_ref().ok_or(Failure::Refused(KerberosFault::Off))?;
     let (address, refill_ms) = (app.callers.are_known().then(|| network(visitor.address)), REFILL_MS * app.nodes());
@@ -228,24 +232,24 @@ async fn verify(visitor: Visitor<'_>, token: &NegotiateToken) -> Result<Verified
         Err(AcceptError::Unavailable(problem)) => Err(Failure::Unavailable(problem)),
         Ok(ticket) => Ok(ticket),
     };
-    address.iter().for_each(|address| failures.give_back(address, refill_ms));
+    address.iter().for_each(|address| failures.refund(address, refill_ms));
     verified
 }
 
-async fn log_in(visitor: Visitor<'_>, question: LogInWithKerberos) -> Result<SignInStep, Failure> {
+async fn log_in(visitor: SignInContext<'_>, question: LogInWithKerberos) -> Result<SignInStep, Failure> {
     let (app, principal) = (visitor.app, question.principal.to_lowercase());
     let (sign_ins, refill_ms) = (&app.negotiator.sign_ins, REFILL_MS * app.nodes());
     if !sign_ins.allows(principal.clone(), refill_ms, app.clock.now().tick) {
         return Err(Failure::RateLimited);
     }
     // The authenticator's use is replicated before the user is signed in.
-    match app.ask(visitor.actor(), question, Some(soon())).await.map_err(ApiError::from)?.0 {
-        Ok(Passed::In(logged_in)) => Ok(visitor.welcome(logged_in, LogInWithKerberos::NAME).await?),
-        Ok(Passed::Half(ticket)) => Ok(SignInStep::Half(ticket.0)),
+    match app.ask(visitor.actor(), question, Some(brief_wait())).await.map_err(ApiError::from)?.0 {
+        Ok(FirstFactorResult::In(logged_in)) => Ok(visitor.complete(logged_in, LogInWithKerberos::NAME).await?),
+        Ok(FirstFactorResult::Half(ticket)) => Ok(SignInStep::NeedsSecondFactor(ticket.0)),
         Err(fault) => {
             if fault == KerberosFault::Replayed {
                 // An attacker with a captured header must not exhaust the user's allowance.
-                sign_ins.give_back(&principal, refill_ms);
+                sign_ins.refund(&principal, refill_ms);
             }
             Err(Failure::Refused(fault))
         }
@@ -254,27 +258,28 @@ async fn log_in(visitor: Visitor<'_>, question: LogInWithKerberos) -> Result<Sig
 
 /// The page that leads to the request, or to the second factor.
 async fn continue_after(
-    app: &Pages,
-    visitor: Visitor<'_>,
+    app: &PageContext,
+    visitor: SignInContext<'_>,
     request: &str,
     step: SignInStep,
 ) -> Result<Response, Failure> {
     let step = match step {
-        SignInStep::Half(ticket) if own_page(request).is_none() => {
-            visitor.trust(request, ticket.clone()).await?.unwrap_or(SignInStep::Half(ticket))
-        }
+        SignInStep::NeedsSecondFactor(ticket) if own_page(request).is_none() => visitor
+            .try_trusted_browser(request, ticket.clone())
+            .await?
+            .unwrap_or(SignInStep::NeedsSecondFactor(ticket)),
         step => step,
     };
     let ticket: Zeroizing<String> = match step {
-        SignInStep::In(session, cookies) => return Ok(signed_in(app, request, session, cookies).await),
-        SignInStep::Half(ticket) => ticket,
+        SignInStep::Complete(session, cookies) => return Ok(signed_in(app, request, session, cookies).await),
+        SignInStep::NeedsSecondFactor(ticket) => ticket,
     };
     // Any other ticket is for an enrollment.
     visitor.read_ticket(ticket.clone()).await?.map_err(|_| Failure::MustEnroll)?;
     // Browsers omit the `Strict` cookie on a redirect that began at an app's site, so a page continues instead.
     let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
-    let mut response = go_on(app, app.text.common.one_moment(), next);
-    let cookie = app.set_cookie(&app.own_name(TICKET), &ticket, "Strict", TICKET_MAX_AGE_S);
+    let mut response = continue_to(app, app.text.common.one_moment(), next);
+    let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), &ticket, "Strict", TICKET_MAX_AGE_S);
     response.headers_mut().append(SET_COOKIE, cookie);
     Ok(response)
 }

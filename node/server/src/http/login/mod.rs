@@ -1,7 +1,7 @@
 //! Sign-in and sign-out: pages, sessions, second factors, upstream providers and account links.
 
+pub(super) mod access_denied;
 pub(super) mod attribution;
-pub(super) mod barred;
 pub(super) mod browsers;
 pub(super) mod consent;
 pub(super) mod forgot;
@@ -11,10 +11,10 @@ pub(super) mod kerberos;
 pub(super) mod link;
 pub(super) mod new_password;
 pub(super) mod pending;
-pub(super) mod people;
 pub(super) mod recheck;
-pub(super) mod second_step;
+pub(super) mod second_factor;
 pub(super) mod session;
 pub(super) mod shown_user;
 pub(super) mod sign_in;
+pub(super) mod sign_in_pages;
 pub(super) mod upstream;

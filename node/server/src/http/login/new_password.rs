@@ -4,11 +4,11 @@ use symbolon_core::login::Weakness;
 use symbolon_core::state::Profile;
 
 use crate::crypto::password::MAX_PASSWORD_BYTES;
-use crate::http::pages::Pages;
-use crate::i18n::{Texts, Words};
+use crate::http::pages::PageContext;
+use crate::i18n::{SafeHtml, Texts};
 
 /// The reason why `user` cannot choose `password`. Unless it is too easy to guess, the text states the length limits.
-pub(in crate::http) fn refusal<'a>(app: &'a Pages, user: &str, password: &str) -> Words<'a> {
+pub(in crate::http) fn refusal<'a>(app: &'a PageContext, user: &str, password: &str) -> SafeHtml<'a> {
     let (view, empty) = (app.handle.view(), Profile::default());
     let profile = view.user(user).map_or(&empty, |user| user.profile);
     let weakness = view.check_new_password(user, profile, password).err();
@@ -17,7 +17,7 @@ pub(in crate::http) fn refusal<'a>(app: &'a Pages, user: &str, password: &str) -
 }
 
 /// The text for a password that is long enough, but easy to guess.
-pub(in crate::http) fn easy_to_guess(text: &Texts, weakness: Weakness) -> Option<Words<'_>> {
+pub(in crate::http) fn easy_to_guess(text: &Texts, weakness: Weakness) -> Option<SafeHtml<'_>> {
     match weakness {
         Weakness::Short(_) => None,
         Weakness::Personal => Some(text.password.personal()),

@@ -13,12 +13,12 @@ use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn};
 use symbolon_core::state::{Client, DenialReason, View};
 use symbolon_core::uri;
 
-use super::people::go;
-use super::sign_in::Visitor;
+use super::sign_in::SignInContext;
+use super::sign_in_pages::see_other;
 use crate::http::App;
 use crate::http::console::start_url;
 use crate::http::middleware::read::FormFields;
-use crate::http::pages::{Pages, Site};
+use crate::http::pages::{PageContext, Site};
 
 /// The cookie has the time of the request in Unix seconds, a dot, and the request's query in base64url.
 const COOKIE: &str = "symbolon_pending";
@@ -31,7 +31,7 @@ const REQUEST_TTL_S: u64 = 3600;
 const MAX_REQUEST_BYTES: usize = 1400;
 
 /// Where a user continues after using a link.
-pub(in crate::http) enum Onward {
+pub(in crate::http) enum ReturnTarget {
     /// The query of an authorization request that is still valid.
     Request(String),
     /// The client ID of an app whose request has expired or was made in another browser.
@@ -44,32 +44,32 @@ pub(in crate::http) struct AppLink {
     pub(in crate::http) address: String,
 }
 
-impl Onward {
-    /// Reads [`Onward::query`].
-    pub(in crate::http) fn parse(query: &str) -> Option<Onward> {
+impl ReturnTarget {
+    /// Reads [`ReturnTarget::query`].
+    pub(in crate::http) fn parse(query: &str) -> Option<ReturnTarget> {
         let fields = FormFields::parse(query.as_bytes()).ok()?;
         match fields.get("client_id") {
-            Some(_) => Some(Onward::Request(query.to_owned())),
-            None => fields.get("app").map(|id| Onward::App(id.to_owned())),
+            Some(_) => Some(ReturnTarget::Request(query.to_owned())),
+            None => fields.get("app").map(|id| ReturnTarget::App(id.to_owned())),
         }
     }
 
     /// The query string that passes this destination on to another page.
     pub(in crate::http) fn query(&self) -> String {
         match self {
-            Onward::Request(request) => request.clone(),
-            Onward::App(id) => format!("app={}", uri::encode(id)),
+            ReturnTarget::Request(request) => request.clone(),
+            ReturnTarget::App(id) => format!("app={}", uri::encode(id)),
         }
     }
 
     /// `None` if the app no longer exists, or has no start URL that can be offered to this user.
     pub(in crate::http) fn link(&self, site: &Site, view: &View, user: &str) -> Option<AppLink> {
         match self {
-            Onward::Request(request) => {
+            ReturnTarget::Request(request) => {
                 let client = view.get::<Client>(&client_of(request)?)?;
                 Some(AppLink { name: client.name.clone(), address: site.at(&format!("/authorize?{request}")) })
             }
-            Onward::App(id) => {
+            ReturnTarget::App(id) => {
                 // No administrator vouches for the URLs of an app that registered itself.
                 let client = view.get::<Client>(id).filter(|client| client.is_self_registered != Some(true))?;
                 let may_use = matches!(view.may_use(user, id), Ok(()) | Err(DenialReason::NoSecondFactor));
@@ -86,8 +86,8 @@ pub(in crate::http) fn client_of(request: &str) -> Option<String> {
 }
 
 /// Redirects to the sign-in page for an app's request, and remembers the request.
-pub(in crate::http) fn sign_in_first(app: &Pages, request: &str) -> Response {
-    remember(app, request, go(&format!("{}/ui/sign-in?{request}", app.site().root)))
+pub(in crate::http) fn sign_in_first(app: &PageContext, request: &str) -> Response {
+    remember(app, request, see_other(&format!("{}/ui/sign-in?{request}", app.site().root)))
 }
 
 /// Adds the cookie to a response, if the request names an app. Of a request that is too long, only the app is kept.
@@ -100,36 +100,38 @@ pub(in crate::http) fn remember(app: &App, request: &str, mut response: Response
         false => (0, format!("client_id={}", uri::encode(&id))),
     };
     let value = format!("{since_s}.{}", URL_SAFE_NO_PAD.encode(kept));
-    response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.own_name(COOKIE), &value, "Lax", COOKIE_MAX_AGE_S));
+    response
+        .headers_mut()
+        .append(SET_COOKIE, app.set_cookie(&app.cookie_name(COOKIE), &value, "Lax", COOKIE_MAX_AGE_S));
     response
 }
 
 /// Deletes the cookie with a response, if the browser has it.
 pub(in crate::http) fn forget(app: &App, headers: &HeaderMap, mut response: Response) -> Response {
-    if app.kept(headers, COOKIE).is_some() {
-        response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.own_name(COOKIE), "", "Lax", 0));
+    if app.read_cookie(headers, COOKIE).is_some() {
+        response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(COOKIE), "", "Lax", 0));
     }
     response
 }
 
 /// Where the user of a session that a link has just opened continues. `linked` is the app that the link records.
 pub(in crate::http) async fn resume(
-    visitor: Visitor<'_>,
+    visitor: SignInContext<'_>,
     session: Session,
     linked: Option<String>,
-) -> Option<Onward> {
+) -> Option<ReturnTarget> {
     let pending = visitor.own_cookie(COOKIE).and_then(|cookie| read(&cookie));
     if let Some((since_s, request)) = &pending
         && visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)
         && let Some(confirmed) = confirm(visitor, request, session).await
     {
-        return Some(Onward::Request(confirmed));
+        return Some(ReturnTarget::Request(confirmed));
     }
-    linked.or_else(|| client_of(&pending?.1)).map(Onward::App)
+    linked.or_else(|| client_of(&pending?.1)).map(ReturnTarget::App)
 }
 
 /// The query of the app's request that this browser has interrupted, unless it has expired.
-pub(in crate::http) fn request(visitor: Visitor<'_>) -> Option<String> {
+pub(in crate::http) fn request(visitor: SignInContext<'_>) -> Option<String> {
     let (since_s, request) = read(&visitor.own_cookie(COOKIE)?)?;
     (visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)).then_some(request)
 }
@@ -143,7 +145,7 @@ fn read(cookie: &str) -> Option<(u64, String)> {
 
 /// The request with the proof that the user has just signed in, which `prompt=login` and `max_age` require. `None` if
 /// the request is no longer valid.
-async fn confirm(visitor: Visitor<'_>, request: &str, session: Session) -> Option<String> {
+async fn confirm(visitor: SignInContext<'_>, request: &str, session: Session) -> Option<String> {
     let (answer, _) = visitor.app.ask(visitor.actor(), Authorize::new(request, None), None).await.ok()?;
     let Authorization::SignIn { .. } = answer else { return None };
     let question = ConfirmSignIn { query: request.to_owned(), session };

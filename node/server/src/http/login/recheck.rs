@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use symbolon_api::directory::RecheckResult;
 use symbolon_core::admin::{Principal, RecheckOnBehalfOf};
-use symbolon_core::ask::{Actor, Attested, Inquiry};
-use symbolon_core::login::{DirectoryUser, Recheck, RecheckUser, Rechecked};
+use symbolon_core::login::{DirectoryUser, Recheck, RecheckOutcome, RecheckUser};
+use symbolon_core::request::{Actor, DirectoryQuery, DirectoryResponse};
 use symbolon_core::state::{Activity, MergedSection, SectionName};
 use tokio::sync::{Semaphore, watch};
 
@@ -176,13 +176,13 @@ impl App {
         let mut failures = 0;
         for user in users {
             let name = user.name.clone();
-            let answer = directory.attest(Inquiry::Person { subject: user.subject.clone() }).await;
+            let answer = directory.attest(DirectoryQuery::Person { subject: user.subject.clone() }).await;
             // An answer that was requested for other group mappings would remove the user from the new ones.
             if self.directory_section() != *section {
                 return Err("the directory's settings changed during the recheck: run it again".to_owned());
             }
-            let answer = answer.unwrap_or(Attested::Silent);
-            failures = if answer == Attested::Silent { failures + 1 } else { 0 };
+            let answer = answer.unwrap_or(DirectoryResponse::Silent);
+            failures = if answer == DirectoryResponse::Silent { failures + 1 } else { 0 };
             if failures > 0 {
                 let problem = "some directory users could not be looked up: see this node's log for details";
                 result.problem.get_or_insert_with(|| problem.to_owned());
@@ -194,12 +194,12 @@ impl App {
             let decided = self.ask(caller.actor(), step, None).await;
             let (verdict, _) = decided.map_err(|unavailable| unavailable.to_string())?;
             match verdict.map_err(|refusal| refusal.to_string())? {
-                Rechecked::Unchanged => {}
-                Rechecked::Updated => result.updated += 1,
-                Rechecked::Revoked => {
+                RecheckOutcome::Unchanged => {}
+                RecheckOutcome::Updated => result.updated += 1,
+                RecheckOutcome::Revoked => {
                     result.revoked += 1;
                     if result.revoked <= MAX_NOTIFIED_USERS {
-                        self.tell_all_apps(&name);
+                        self.notify_user_logout(&name);
                     }
                 }
             }

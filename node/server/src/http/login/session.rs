@@ -11,13 +11,13 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, StatusCode};
 use symbolon_api::auth::{Credentials, CurrentSession};
 use symbolon_core::admin::EndSession;
-use symbolon_core::ask::Actor;
 use symbolon_core::login::session::cookie_name;
 use symbolon_core::login::{OpenSession, Session};
+use symbolon_core::request::Actor;
 use symbolon_core::state::View;
 use zeroize::Zeroizing;
 
-use super::sign_in::{SignInStep, Visitor};
+use super::sign_in::{SignInContext, SignInStep};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 pub(in crate::http) use crate::http::middleware::origin::SameOrigin;
 use crate::http::middleware::read::Json;
@@ -35,18 +35,18 @@ pub(in crate::http) fn routes() -> Routes {
         .route("/api/auth/session", get(show))
 }
 
-/// A caller with a session, on a request that no foreign page made.
-pub(in crate::http) struct Signed(pub(in crate::http) Session);
+/// Extracts the caller's session. Requests other than GET must also be same-origin, to prevent CSRF.
+pub(in crate::http) struct CallerSession(pub(in crate::http) Session);
 
-impl FromRequestParts<Arc<App>> for Signed {
+impl FromRequestParts<Arc<App>> for CallerSession {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Signed, ApiError> {
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<CallerSession, ApiError> {
         if parts.method != Method::GET {
             SameOrigin::from_request_parts(parts, app).await?;
         }
         let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
-        open(app, &parts.headers, peer.unwrap_or_default()).await.map(Signed)
+        open(app, &parts.headers, peer.unwrap_or_default()).await.map(CallerSession)
     }
 }
 
@@ -73,12 +73,12 @@ async fn login(
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
         return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
-    let visitor = Visitor::program(&app, peer.ip(), &headers);
+    let visitor = SignInContext::program(&app, peer.ip(), &headers);
     let entry = match (visitor.log_in_enrolled(&username, password).await?, code) {
-        (SignInStep::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
+        (SignInStep::NeedsSecondFactor(ticket), Some(code)) => visitor.verify_code(ticket, code).await??,
         (entry, _) => entry,
     };
-    let SignInStep::In(session, cookies) = entry else {
+    let SignInStep::Complete(session, cookies) = entry else {
         let how = "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
         return Err(ApiError::new(401, "second_factor_required", how));
     };
@@ -88,7 +88,7 @@ async fn login(
     Ok(response)
 }
 
-async fn logout(State(app): State<Arc<App>>, Signed(session): Signed) -> Result<Response, ApiError> {
+async fn logout(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Result<Response, ApiError> {
     app.end_session(session).await?;
     Ok(without_cookie(&app, StatusCode::NO_CONTENT.into_response()))
 }
@@ -98,12 +98,12 @@ impl App {
     pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
         self.ask(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
-        self.tell_apps(session.sid);
+        self.notify_logout(session.sid);
         Ok(())
     }
 }
 
-async fn show(State(app): State<Arc<App>>, Signed(session): Signed) -> Response {
+async fn show(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Response {
     let mut response = to_json(render(&app.handle.view(), &session)).into_response();
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
@@ -143,5 +143,5 @@ pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
 
 /// The session cookie of a request.
 pub(in crate::http) fn cookie_of(app: &App, headers: &HeaderMap) -> Option<Zeroizing<String>> {
-    app.kept(headers, cookie_name(false))
+    app.read_cookie(headers, cookie_name(false))
 }

@@ -8,18 +8,23 @@ use axum::response::Response;
 use hyper::StatusCode;
 use symbolon_core::mutants::{self, Mutant};
 
-use super::people::stop;
+use super::sign_in_pages::problem_page;
 use crate::http::ApiError;
 use crate::http::middleware::read::FormFields;
-use crate::http::pages::Pages;
+use crate::http::pages::PageContext;
 
 /// The form field with the login name of the user whom the page shows.
 pub(in crate::http) const FIELD: &str = "shown_user";
 
 /// The page that refuses a form, if the form shows another user than `user`.
-pub(in crate::http) fn refusal(app: &Pages, shown: Option<&str>, user: &str) -> Option<Response> {
+pub(in crate::http) fn refusal(app: &PageContext, shown: Option<&str>, user: &str) -> Option<Response> {
     let (shown, text) = (other_than(shown, user)?, &app.text.problem);
-    Some(stop(app, StatusCode::CONFLICT, text.other_user(), text.other_user_lead(app.site().names.user(shown))))
+    Some(problem_page(
+        app,
+        StatusCode::CONFLICT,
+        text.other_user(),
+        text.other_user_lead(app.site().names.user(shown)),
+    ))
 }
 
 /// Refuses a request whose query string names another user than `user`.

@@ -8,35 +8,40 @@ use axum::extract::{ConnectInfo, Path, RawQuery};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{HeaderValue, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode};
-use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{
-    LogInFromUpstream, LoggedIn, MAX_ACCOUNTS, Passed, Session, TieUpstream, UpstreamFault, Vouched,
+    ExternalIdentity, FirstFactorResult, IssuedSession, LinkUpstream, LogInFromUpstream, MAX_ACCOUNTS, Session,
+    UpstreamFault,
 };
-use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, MAX_FORM_BYTES, Returned};
+use symbolon_core::oauth::{
+    Form, MAX_FORM_BYTES, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult, UpstreamRedirect,
+};
+use symbolon_core::request::{Actor, Question};
 use symbolon_core::uri;
 
-use super::people::{go, go_on, not_now, or_account, own_page, page, render, sign_in_for, signed_in};
-use super::session::{Signed, open};
+use super::session::{CallerSession, open};
 use super::shown_user;
-use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
+use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
+use super::sign_in_pages::{
+    continue_to, or_account, own_page, page, render, see_other, sign_in_for, signed_in, unavailable_page,
+};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::pages::{Pages, Site};
+use crate::http::pages::{PageContext, Site};
 use crate::http::{ApiError, App};
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 use crate::telemetry::SignInMethod;
 
 /// The cookie that binds the callback to the browser that began the sign-in, and its lifetime.
-const JOURNEY: &str = "symbolon_journey";
-const JOURNEY_MAX_AGE_S: u64 = 3600;
+const STATE_COOKIE: &str = "symbolon_journey";
+const STATE_MAX_AGE_S: u64 = 3600;
 /// The parameters of an authorization response that are used. Only Apple sends `user`.
 const RESPONSE_PARAMETERS: [&str; 5] = ["code", "state", "iss", "error", "user"];
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/upstream/{name}", get(leave))
-        .route("/ui/upstream/{name}/back", get(come_back).post(come_back_by_form))
-        .route("/ui/upstream/{name}/tie", get(ask_to_tie).post(tie))
+        .route("/ui/upstream/{name}", get(redirect_to_provider))
+        .route("/ui/upstream/{name}/back", get(callback).post(form_post_callback))
+        .route("/ui/upstream/{name}/tie", get(confirm_link).post(start_link))
 }
 
 /// The page that reports the result from an upstream provider, or asks whether to go on.
@@ -44,30 +49,32 @@ pub(in crate::http) fn routes() -> Routes {
 #[template(path = "upstream.html")]
 struct UpstreamPage<'a> {
     site: Site,
-    headline: Words<'a>,
-    lead: Words<'a>,
+    headline: SafeHtml<'a>,
+    lead: SafeHtml<'a>,
     action: Option<String>,
 }
 
 /// Redirects to the provider. The query is that of the request with which the person goes on afterwards.
-async fn leave(
-    app: Pages,
+async fn redirect_to_provider(
+    app: PageContext,
     Path(upstream): Path<String>,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
 ) -> Response {
     let request = query.unwrap_or_default();
-    let question = LeaveFor { upstream, request: request.clone(), ties: None };
+    let question = StartUpstreamSignIn { upstream, request: request.clone(), ties: None };
     match app.ask(actor(peer), question, None).await {
-        Ok((Ok(Left { address, cookie }), _)) => with(go(&address), journey_cookie(&app, &cookie, JOURNEY_MAX_AGE_S)),
+        Ok((Ok(UpstreamRedirect { address, cookie }), _)) => {
+            with_cookie(see_other(&address), state_cookie(&app, &cookie, STATE_MAX_AGE_S))
+        }
         Ok((Err(fault), _)) => failed(&app, peer, Some(&request), fault).await,
-        Err(unavailable) => not_now(&app, &unavailable.to_string()),
+        Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
 }
 
 /// The redirect URI for the provider. The browser may come back to any node.
-async fn come_back(
-    app: Pages,
+async fn callback(
+    app: PageContext,
     Path(upstream): Path<String>,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
@@ -76,62 +83,62 @@ async fn come_back(
     let Ok(answer) = Form::parse(query.unwrap_or_default().as_bytes()) else {
         return failed(&app, peer, None, UpstreamFault::Damaged).await;
     };
-    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
-    let question = ComeBack { upstream: upstream.clone(), answer, cookie: visitor.own_cookie(JOURNEY) };
-    let Returned { request, ties, who } = match app.ask(actor(peer), question, None).await {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    let question = UpstreamCallback { upstream: upstream.clone(), answer, cookie: visitor.own_cookie(STATE_COOKIE) };
+    let UpstreamCallbackResult { request, ties, who } = match app.ask(actor(peer), question, None).await {
         Ok((returned, _)) => returned,
-        Err(unavailable) => return not_now(&app, &unavailable.to_string()),
+        Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
     };
     let request = request.as_deref();
     let app = app.clone().for_request(request.unwrap_or_default());
     let response = match who {
         Ok(who) if ties.is_empty() => sign_in(&app, visitor, peer, request.unwrap_or_default(), who).await,
-        Ok(who) => finish_tie(&app, peer, &headers, &ties, who).await,
+        Ok(who) => finish_link(&app, peer, &headers, &ties, who).await,
         Err(fault) => {
             if ties.is_empty() {
                 app.meters.sign_in(SignInMethod::Provider, cause(fault));
             }
-            app.note_refusal(&actor(peer), ComeBack::NAME, upstream, &fault.to_string());
+            app.note_refusal(&actor(peer), UpstreamCallback::NAME, upstream, &fault.to_string());
             failed(&app, peer, request.filter(|_| ties.is_empty()), fault).await
         }
     };
     // The code is used up in any case, so its cookie is deleted.
-    with(response, journey_cookie(&app, "", 0))
+    with_cookie(response, state_cookie(&app, "", 0))
 }
 
-/// Receives a response with `response_mode=form_post`, and redirects to [`come_back`]. Browsers send no `Lax` cookies
+/// Receives a response with `response_mode=form_post`, and redirects to [`callback`]. Browsers send no `Lax` cookies
 /// with a cross-site POST, but do with the GET that follows. This handler reads no cookie and changes nothing, so it
 /// needs no origin check.
-async fn come_back_by_form(app: Pages, Path(upstream): Path<String>, body: Body) -> Response {
+async fn form_post_callback(app: PageContext, Path(upstream): Path<String>, body: Body) -> Response {
     if app.handle.view().upstreams().all(|known| known.name != upstream) {
-        return cannot(&app, UpstreamFault::Unknown);
+        return error_page(&app, UpstreamFault::Unknown);
     }
     let answer = match read::body(body, MAX_FORM_BYTES).await {
         Ok(body) => Form::parse(&body),
         Err(unread) => return ApiError::from(unread).into_response(),
     };
-    let Ok(answer) = answer else { return cannot(&app, UpstreamFault::Damaged) };
+    let Ok(answer) = answer else { return error_page(&app, UpstreamFault::Damaged) };
     let used: Vec<_> = RESPONSE_PARAMETERS.into_iter().filter_map(|name| Some((name, answer.get(name)?))).collect();
     let query = serde_urlencoded::to_string(used).expect("pairs of strings make a query");
-    go(&format!("{}/ui/upstream/{upstream}/back?{query}", app.site().root))
+    see_other(&format!("{}/ui/upstream/{upstream}/back?{query}", app.site().root))
 }
 
 /// Signs in the person for whom the provider vouches.
 async fn sign_in(
-    app: &Pages,
-    visitor: Visitor<'_>,
+    app: &PageContext,
+    visitor: SignInContext<'_>,
     peer: ConnectInfo<SocketAddr>,
     request: &str,
-    who: Vouched,
+    who: ExternalIdentity,
 ) -> Response {
     warn_of_missing_groups(app, &who);
     let (actor, question) = (visitor.actor(), LogInFromUpstream(who));
     let subject = question.subject();
     let mut answer = match app.ask(actor.clone(), question, None).await {
         Ok((answer, _)) => answer,
-        Err(unavailable) => return not_now(app, &unavailable.to_string()),
+        Err(unavailable) => return unavailable_page(app, &unavailable.to_string()),
     };
-    if let Ok(Passed::In(LoggedIn { session, .. })) = &answer
+    if let Ok(FirstFactorResult::In(IssuedSession { session, .. })) = &answer
         && is_stale_again(app, visitor, request, session).await
     {
         answer = Err(UpstreamFault::Unproven);
@@ -140,16 +147,16 @@ async fn sign_in(
     // ours leads on.
     let second_step = |ticket: &str| {
         let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
-        let ticket = app.set_cookie(&app.own_name(TICKET), ticket, "Strict", TICKET_MAX_AGE_S);
-        with(go_on(app, app.text.common.one_moment(), next), ticket)
+        let ticket = app.set_cookie(&app.cookie_name(TICKET_COOKIE), ticket, "Strict", TICKET_MAX_AGE_S);
+        with_cookie(continue_to(app, app.text.common.one_moment(), next), ticket)
     };
     match answer {
-        Ok(Passed::In(logged_in)) => match visitor.welcome(logged_in, LogInFromUpstream::NAME).await {
-            Ok(SignInStep::In(session, cookies)) => signed_in(app, request, session, cookies).await,
-            Ok(SignInStep::Half(ticket)) => second_step(&ticket),
-            Err(error) => not_now(app, &error.message),
+        Ok(FirstFactorResult::In(logged_in)) => match visitor.complete(logged_in, LogInFromUpstream::NAME).await {
+            Ok(SignInStep::Complete(session, cookies)) => signed_in(app, request, session, cookies).await,
+            Ok(SignInStep::NeedsSecondFactor(ticket)) => second_step(&ticket),
+            Err(error) => unavailable_page(app, &error.message),
         },
-        Ok(Passed::Half(ticket)) => second_step(&ticket.0),
+        Ok(FirstFactorResult::Half(ticket)) => second_step(&ticket.0),
         Err(fault) => {
             app.meters.sign_in(SignInMethod::Provider, cause(fault));
             app.note_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
@@ -160,7 +167,7 @@ async fn sign_in(
 
 /// Whether a signed-in person was sent to the provider for a fresh sign-in, and the provider cannot prove one. They would be sent there again and
 /// again.
-async fn is_stale_again(app: &Pages, visitor: Visitor<'_>, request: &str, session: &Session) -> bool {
+async fn is_stale_again(app: &PageContext, visitor: SignInContext<'_>, request: &str, session: &Session) -> bool {
     let is_fresh = session.may_change(&app.handle.view(), app.now());
     if is_fresh || own_page(request).is_none() {
         return false;
@@ -170,11 +177,11 @@ async fn is_stale_again(app: &Pages, visitor: Visitor<'_>, request: &str, sessio
 }
 
 /// Warns that the configuration depends on groups that the provider did not send.
-fn warn_of_missing_groups(app: &App, who: &Vouched) {
+fn warn_of_missing_groups(app: &App, who: &ExternalIdentity) {
     let view = app.handle.view();
     let provider = view.upstreams().find(|upstream| upstream.name == who.upstream);
     let Some(upstream) = provider.filter(|upstream| upstream.uses_groups()) else { return };
-    if who.has_untold_groups(upstream) {
+    if who.has_group_overage(upstream) {
         tracing::warn!(
             upstream = who.upstream,
             subject = who.subject,
@@ -194,15 +201,15 @@ fn warn_of_missing_groups(app: &App, who: &Vouched) {
 }
 
 /// Asks a signed-in person whether to link an account at the provider to their user. People who did not sign in just now do so first.
-async fn ask_to_tie(
-    app: Pages,
+async fn confirm_link(
+    app: PageContext,
     Path(name): Path<String>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Response {
     let session = match open(&app, &headers, peer.ip().to_string()).await {
         Ok(session) if session.may_change(&app.handle.view(), app.now()) => session,
-        Err(error) if error.status == 503 => return not_now(&app, &error.message),
+        Err(error) if error.status == 503 => return unavailable_page(&app, &error.message),
         Ok(_) | Err(_) => return sign_in_for(&app, &format!("/ui/upstream/{name}/tie")),
     };
     let Some(upstream) = app.handle.view().upstreams().find(|upstream| upstream.name == name).cloned() else {
@@ -216,64 +223,70 @@ async fn ask_to_tie(
 }
 
 /// Accepts the person's confirmation, and redirects to the provider.
-async fn tie(
-    app: Pages,
+async fn start_link(
+    app: PageContext,
     Path(upstream): Path<String>,
-    Signed(session): Signed,
+    CallerSession(session): CallerSession,
     RawQuery(query): RawQuery,
 ) -> Response {
     if let Err(refused) = shown_user::check_query(query.as_deref(), &session.user) {
         return refused.into_response();
     }
     let actor = Actor::User(session.user.clone());
-    match app.ask(actor, LeaveFor { upstream, request: String::new(), ties: Some(session) }, None).await {
-        Ok((Ok(Left { address, cookie }), _)) => {
-            with(go_on(&app, app.text.common.one_moment(), address), journey_cookie(&app, &cookie, JOURNEY_MAX_AGE_S))
-        }
-        Ok((Err(fault), _)) => cannot(&app, fault),
-        Err(unavailable) => not_now(&app, &unavailable.to_string()),
+    match app.ask(actor, StartUpstreamSignIn { upstream, request: String::new(), ties: Some(session) }, None).await {
+        Ok((Ok(UpstreamRedirect { address, cookie }), _)) => with_cookie(
+            continue_to(&app, app.text.common.one_moment(), address),
+            state_cookie(&app, &cookie, STATE_MAX_AGE_S),
+        ),
+        Ok((Err(fault), _)) => error_page(&app, fault),
+        Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
 }
 
 /// Links the account to the user who asked for it, if the session in which they did is still open.
-async fn finish_tie(
-    app: &Pages,
+async fn finish_link(
+    app: &PageContext,
     peer: ConnectInfo<SocketAddr>,
     headers: &HeaderMap,
     ties: &[u8],
-    who: Vouched,
+    who: ExternalIdentity,
 ) -> Response {
     let session = match open(app, headers, peer.ip().to_string()).await {
         Ok(session) if session.sid == ties => session,
-        Ok(_) => return cannot(app, UpstreamFault::Stale),
-        Err(error) if error.status == 503 => return not_now(app, &error.message),
-        Err(_) => return cannot(app, UpstreamFault::Stale),
+        Ok(_) => return error_page(app, UpstreamFault::Stale),
+        Err(error) if error.status == 503 => return unavailable_page(app, &error.message),
+        Err(_) => return error_page(app, UpstreamFault::Stale),
     };
     let user = session.user.clone();
-    match app.change_own_account(&user, TieUpstream { who, session }, None).await {
+    match app.change_own_account(&user, LinkUpstream { who, session }, None).await {
         Ok((Ok(()), _)) => {
             let (headline, lead) = (app.text.upstreams.done(), app.text.upstreams.done_lead());
             render(&UpstreamPage { site: app.site(), headline, lead, action: None })
         }
-        Ok((Err(fault), _)) => cannot(app, fault),
-        Err(error) if error.status == 503 => not_now(app, &error.message),
+        Ok((Err(fault), _)) => error_page(app, fault),
+        Err(error) if error.status == 503 => unavailable_page(app, &error.message),
         Err(error) => error.into_response(),
     }
 }
 
 /// Says why nobody was signed in: on the sign-in page if possible, where people can try another way.
-async fn failed(app: &Pages, peer: ConnectInfo<SocketAddr>, request: Option<&str>, fault: UpstreamFault) -> Response {
+async fn failed(
+    app: &PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    request: Option<&str>,
+    fault: UpstreamFault,
+) -> Response {
     match request {
-        _ if fault == UpstreamFault::NotReady => not_now(app, &fault.to_string()),
+        _ if fault == UpstreamFault::NotReady => unavailable_page(app, &fault.to_string()),
         Some(request) if fault != UpstreamFault::Damaged => {
-            page(app, peer, or_account(request), "", Some(words_of(&app.text, fault))).await
+            page(app, peer, or_account(request), "", Some(describe_fault(&app.text, fault))).await
         }
-        _ => cannot(app, fault),
+        _ => error_page(app, fault),
     }
 }
 
-fn cannot(app: &Pages, fault: UpstreamFault) -> Response {
-    let (headline, lead) = (app.text.upstreams.failed(), words_of(&app.text, fault));
+fn error_page(app: &PageContext, fault: UpstreamFault) -> Response {
+    let (headline, lead) = (app.text.upstreams.failed(), describe_fault(&app.text, fault));
     (StatusCode::BAD_REQUEST, render(&UpstreamPage { site: app.site(), headline, lead, action: None }))
         .into_response()
 }
@@ -300,7 +313,7 @@ fn cause(fault: UpstreamFault) -> &'static str {
     }
 }
 
-fn words_of(texts: &Texts, fault: UpstreamFault) -> Words<'_> {
+fn describe_fault(texts: &Texts, fault: UpstreamFault) -> SafeHtml<'_> {
     let text = &texts.upstreams;
     match fault {
         UpstreamFault::Unknown => text.unknown(),
@@ -327,12 +340,12 @@ fn actor(ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Actor {
     Actor::Anonymous(peer.ip().to_string())
 }
 
-fn with(mut response: Response, cookie: HeaderValue) -> Response {
+fn with_cookie(mut response: Response, cookie: HeaderValue) -> Response {
     response.headers_mut().append(SET_COOKIE, cookie);
     response
 }
 
 /// The provider sends the browser here from elsewhere, and the cookie has to come along: so it is `Lax`.
-fn journey_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
-    app.set_cookie(&app.own_name(JOURNEY), value, "Lax", max_age_s)
+fn state_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
+    app.set_cookie(&app.cookie_name(STATE_COOKIE), value, "Lax", max_age_s)
 }

@@ -32,18 +32,18 @@ pub(in crate::http) fn allow(headers: &mut HeaderMap) {
 
 /// The headers of a request that its response repeats if credentials are allowed. keycloak-js sends token requests
 /// with credentials, for which browsers accept no wildcards.
-pub(in crate::http) struct Credentialed {
+pub(in crate::http) struct CredentialedCors {
     origin: Option<HeaderValue>,
     headers: Option<HeaderValue>,
 }
 
-impl Credentialed {
-    pub(in crate::http) fn of<B>(request: &Request<B>) -> Credentialed {
+impl CredentialedCors {
+    pub(in crate::http) fn of<B>(request: &Request<B>) -> CredentialedCors {
         // Unlike a cookie, a client certificate that a browser presents has an effect on these endpoints.
         let has_certificate = request.extensions().get::<Arc<ClientCertificate>>().is_some();
         let header = |name| request.headers().get(name).cloned();
         let origin = header(ORIGIN).filter(|_| !has_certificate);
-        Credentialed { origin, headers: header(ACCESS_CONTROL_REQUEST_HEADERS) }
+        CredentialedCors { origin, headers: header(ACCESS_CONTROL_REQUEST_HEADERS) }
     }
 
     /// Replaces the wildcards that [`allow`] and [`preflight`] have set.

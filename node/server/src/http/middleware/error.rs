@@ -1,14 +1,14 @@
-//! Errors of our own API and of OAuth, rendered. They carry what the caller may know, and nothing else.
+//! Converts API and OAuth errors to HTTP responses, which contain only what the caller may know.
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderValue, PRAGMA, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_api::error::ErrorBody;
-use symbolon_core::ask::{Refusal, Unavailable, UserDenial};
 use symbolon_core::fault::Reject;
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
 use symbolon_core::oauth::OAuthError;
+use symbolon_core::request::{Refusal, Unavailable, UserDenial};
 
 /// Seconds after which it makes sense to try again.
 const RETRY_S: u32 = 1;
@@ -30,7 +30,7 @@ pub(in crate::http) struct ErrorContent {
 }
 
 /// Whether somebody reads the answer in a browser. Scripts of pages, and other programs, want JSON.
-pub(in crate::http) fn is_for_people(headers: &HeaderMap) -> bool {
+pub(in crate::http) fn accepts_html(headers: &HeaderMap) -> bool {
     let accepts = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     accepts.flat_map(|all| all.split(',')).any(|kind| kind.trim().starts_with("text/html"))
 }

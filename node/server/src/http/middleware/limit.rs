@@ -68,7 +68,7 @@ impl<Caller: Hash> Limiter<Caller> {
     }
 
     /// Returns a token to the bucket, for an attempt that should not count.
-    pub(in crate::http) fn give_back(&self, caller: &Caller, refill_ms: u64) {
+    pub(in crate::http) fn refund(&self, caller: &Caller, refill_ms: u64) {
         let (bucket, mut table) = self.find(caller);
         if let Some(full_at) = table.full_at.get_mut(&bucket) {
             *full_at = full_at.saturating_sub(refill_ms);

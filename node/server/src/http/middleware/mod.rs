@@ -2,9 +2,9 @@
 
 pub(super) mod cors;
 pub(super) mod error;
-pub(super) mod front;
 pub(super) mod limit;
 pub(super) mod origin;
 pub(super) mod read;
 pub(super) mod reply;
 pub(super) mod routing;
+pub(super) mod well_known;

@@ -12,13 +12,13 @@ use symbolon_core::uri;
 
 use super::error::ErrorContent;
 use crate::http::{ApiError, App};
-use crate::net::urls::{is_at, is_same_origin};
+use crate::net::urls::{is_same_origin, matches_host};
 
 /// The name of the refusal.
-pub(in crate::http) const FOREIGN: &str = "foreign_origin";
+pub(in crate::http) const FOREIGN_ORIGIN: &str = "foreign_origin";
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// Log lines about refused forms in one burst, and the time after which there is room for one more. Anybody can cause such lines.
-pub(in crate::http) const LINES: u64 = 10;
+pub(in crate::http) const LOG_BURST: u64 = 10;
 const LINE_REFILL_MS: u64 = 60_000;
 
 /// The request comes from a page of this server, or from no page at all.
@@ -30,7 +30,7 @@ impl FromRequestParts<Arc<App>> for SameOrigin {
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<SameOrigin, ApiError> {
         match is_ours(&parts.headers, &app.origin) {
             true => Ok(SameOrigin),
-            false => Err(foreign(app, &parts.headers)),
+            false => Err(cross_origin_error(app, &parts.headers)),
         }
     }
 }
@@ -46,20 +46,20 @@ fn is_ours(headers: &HeaderMap, own: &str) -> bool {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     headers.get_all(ORIGIN).iter().all(|origin| match origin.to_str() {
         Ok("null") => is_from_here,
-        Ok(origin) => is_same_origin(origin, own) || is_at(origin, host),
+        Ok(origin) => is_same_origin(origin, own) || matches_host(origin, host),
         Err(_) => false,
     })
 }
 
 /// Whether a form comes from a page at which browsers keep no session: cookies are `Secure` where the issuer is https, and this page came over
 /// plain HTTP. Browsers make an exception for their own machine.
-pub(in crate::http) fn keeps_no_session(app: &App, headers: &HeaderMap) -> bool {
+pub(in crate::http) fn drops_secure_cookies(app: &App, headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
     origin.starts_with("http://") && app.origin.starts_with("https://") && !uri::is_on_this_machine(origin)
 }
 
 /// The refusal, which also names what a proxy has to change.
-fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
+fn cross_origin_error(app: &App, headers: &HeaderMap) -> ApiError {
     let shown = [HOST, ORIGIN, SEC_FETCH_SITE].map(|name| {
         let values = headers.get_all(&name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
         format!("{name}: {}", values.collect::<Vec<_>>().join(", "))
@@ -71,12 +71,12 @@ fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
          changing them: it must send `Host: {host}`, forward Origin, and not add a Referrer-Policy. Received: \
          {received}"
     );
-    ApiError::new(403, FOREIGN, why)
+    ApiError::new(403, FOREIGN_ORIGIN, why)
 }
 
-/// Logs that a form of another origin was refused. A proxy may be the cause, and only its operators can mend it.
-pub(in crate::http) fn note(app: &App, told: &ErrorContent) {
-    if told.error == FOREIGN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
+/// Logs a rejected cross-origin form. The cause may be a proxy, which only the operator can fix.
+pub(in crate::http) fn log_rejection(app: &App, told: &ErrorContent) {
+    if told.error == FOREIGN_ORIGIN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
         tracing::warn!(why = told.message, "rejected a cross-origin form submission");
     }
 }

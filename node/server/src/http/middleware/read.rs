@@ -12,8 +12,8 @@ use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use serde::de::{DeserializeOwned, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-use symbolon_core::ask::{Holders, WriteConcern};
 use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::request::{RequiredAcks, WriteConcern};
 use zeroize::Zeroizing;
 
 use crate::http::ApiError;
@@ -31,53 +31,53 @@ const MAX_UPLOAD_BYTES: usize = 4 << 20;
 const MAX_UPLOAD_TEXT_BYTES: usize = 256 << 10;
 /// A write concern waits at most this long.
 const MAX_WAIT: Duration = Duration::from_secs(60);
-/// How long a change that shuts somebody out waits for the peers in reach.
-const SOON: Duration = Duration::from_millis(200);
+/// How long a change that revokes access waits for reachable peers.
+const BRIEF_WAIT: Duration = Duration::from_millis(200);
 /// How long a page waits for reachable peers, so that it can show which nodes hold a change.
-const MOMENT: Duration = Duration::from_secs(1);
+const PAGE_WAIT: Duration = Duration::from_secs(1);
 /// The timeout of a write concern that specifies none.
 const DEFAULT_WAIT: Duration = Duration::from_secs(2);
 
 /// A write concern that waits briefly for reachable peers, for changes that must replicate before anybody relies on
 /// them.
-pub(in crate::http) fn soon() -> WriteConcern {
-    WriteConcern { holders: Holders::Reachable, within: SOON }
+pub(in crate::http) fn brief_wait() -> WriteConcern {
+    WriteConcern { holders: RequiredAcks::Reachable, within: BRIEF_WAIT }
 }
 
 /// Why a body was not read.
-pub(in crate::http) enum Unread {
+pub(in crate::http) enum BodyError {
     TooLarge,
     TooSlow,
     Broken,
 }
 
 /// The whole body.
-pub(in crate::http) async fn body(body: Body, limit: usize) -> Result<Bytes, Unread> {
+pub(in crate::http) async fn body(body: Body, limit: usize) -> Result<Bytes, BodyError> {
     match tokio::time::timeout(BODY_TIMEOUT, Limited::new(body, limit).collect()).await {
         Ok(Ok(collected)) => Ok(collected.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(Unread::TooLarge),
-        Ok(Err(_)) => Err(Unread::Broken),
-        Err(_) => Err(Unread::TooSlow),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(BodyError::TooLarge),
+        Ok(Err(_)) => Err(BodyError::Broken),
+        Err(_) => Err(BodyError::TooSlow),
     }
 }
 
-impl Unread {
+impl BodyError {
     pub(in crate::http) fn status_and_sentence(&self) -> (u16, &'static str) {
         match self {
-            Unread::TooLarge => (413, "the request body is too large"),
-            Unread::TooSlow => (408, "timed out reading the request body"),
-            Unread::Broken => (400, "the request body is incomplete"),
+            BodyError::TooLarge => (413, "the request body is too large"),
+            BodyError::TooSlow => (408, "timed out reading the request body"),
+            BodyError::Broken => (400, "the request body is incomplete"),
         }
     }
 }
 
-impl From<Unread> for ApiError {
-    fn from(unread: Unread) -> ApiError {
+impl From<BodyError> for ApiError {
+    fn from(unread: BodyError) -> ApiError {
         let (status, sentence) = unread.status_and_sentence();
         let name = match unread {
-            Unread::TooLarge => "too_large",
-            Unread::TooSlow => "timeout",
-            Unread::Broken => "invalid",
+            BodyError::TooLarge => "too_large",
+            BodyError::TooSlow => "timeout",
+            BodyError::Broken => "invalid",
         };
         ApiError::new(status, name, sentence)
     }
@@ -126,7 +126,7 @@ pub(in crate::http) async fn uploads(request: Request) -> Result<(FormFields, Fi
         let value = Zeroizing::new(part.text().await.map_err(damaged)?);
         text_bytes += name.len() + value.len() + 1;
         if text_bytes > MAX_UPLOAD_TEXT_BYTES {
-            return Err(Unread::TooLarge.into());
+            return Err(BodyError::TooLarge.into());
         }
         fields.push((name, value));
     }
@@ -253,15 +253,15 @@ async fn json_object(request: Request, limit: usize) -> Result<Bytes, ApiError> 
 }
 
 /// Extracts one or more parameters from the path.
-pub(in crate::http) struct Named<T = String>(pub(in crate::http) T);
+pub(in crate::http) struct PathParams<T = String>(pub(in crate::http) T);
 
-impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Named<T> {
+impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for PathParams<T> {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Named<T>, ApiError> {
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<PathParams<T>, ApiError> {
         let Path(name) =
             Path::from_request_parts(parts, state).await.map_err(|e| ApiError::new(400, "invalid", e.body_text()))?;
-        Ok(Named(name))
+        Ok(PathParams(name))
     }
 }
 
@@ -289,26 +289,26 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct Wait {
     #[serde(default, deserialize_with = "holders")]
-    wait: Option<Holders>,
+    wait: Option<RequiredAcks>,
     timeout_ms: Option<u64>,
 }
 
 impl Wait {
     /// The write concern that a form asks for: nothing, a number, `majority` or `all`. Forms of the console ask for none.
-    pub(in crate::http) fn chosen(choice: Option<&str>) -> Wait {
+    pub(in crate::http) fn from_form(choice: Option<&str>) -> Wait {
         let wait = match choice {
-            Some("all") => Some(Holders::All),
-            Some("majority") => Some(Holders::Majority),
-            other => other.and_then(|count| count.parse().ok()).map(Holders::AtLeast),
+            Some("all") => Some(RequiredAcks::All),
+            Some("majority") => Some(RequiredAcks::Majority),
+            other => other.and_then(|count| count.parse().ok()).map(RequiredAcks::AtLeast),
         };
         Wait { wait, timeout_ms: None }
     }
 
     /// Defaults to a short wait for reachable peers, because the next page shows which nodes hold the change.
-    pub(in crate::http) fn or_a_moment(self) -> Wait {
+    pub(in crate::http) fn or_page_default(self) -> Wait {
         match self.wait {
-            None | Some(Holders::Reachable) => {
-                Wait { wait: Some(Holders::Reachable), timeout_ms: Some(MOMENT.as_millis() as u64) }
+            None | Some(RequiredAcks::Reachable) => {
+                Wait { wait: Some(RequiredAcks::Reachable), timeout_ms: Some(PAGE_WAIT.as_millis() as u64) }
             }
             Some(_) => self,
         }
@@ -316,34 +316,35 @@ impl Wait {
 
     pub(in crate::http) fn concern(&self) -> Option<WriteConcern> {
         let within = self.timeout_ms.map_or(DEFAULT_WAIT, Duration::from_millis).min(MAX_WAIT);
-        self.wait.or(self.timeout_ms.map(|_| Holders::Reachable)).map(|holders| WriteConcern { holders, within })
+        self.wait.or(self.timeout_ms.map(|_| RequiredAcks::Reachable)).map(|holders| WriteConcern { holders, within })
     }
 
     /// Whether the caller asked which nodes hold the change.
     pub(in crate::http) fn wants_receipt(&self) -> bool {
-        self.wait.is_some_and(|holders| holders != Holders::Reachable)
+        self.wait.is_some_and(|holders| holders != RequiredAcks::Reachable)
     }
 
-    /// For changes that shut somebody out: the answer waits a moment for the peers in reach, unless the caller says otherwise.
-    pub(in crate::http) fn or_soon(self) -> Wait {
+    /// Defaults to a brief wait for reachable peers, for changes that revoke access.
+    pub(in crate::http) fn or_brief(self) -> Wait {
         match self.wait {
             Some(_) if mutants::on(Mutant::WaitTimeoutIgnored) => {
-                Wait { timeout_ms: Some(SOON.as_millis() as u64), ..self }
+                Wait { timeout_ms: Some(BRIEF_WAIT.as_millis() as u64), ..self }
             }
             Some(_) => self,
-            None => {
-                Wait { wait: Some(Holders::Reachable), timeout_ms: self.timeout_ms.or(Some(SOON.as_millis() as u64)) }
-            }
+            None => Wait {
+                wait: Some(RequiredAcks::Reachable),
+                timeout_ms: self.timeout_ms.or(Some(BRIEF_WAIT.as_millis() as u64)),
+            },
         }
     }
 }
 
-fn holders<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Holders>, D::Error> {
+fn holders<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RequiredAcks>, D::Error> {
     let text = String::deserialize(deserializer)?;
     match text.as_str() {
-        "all" => Ok(Some(Holders::All)),
-        "majority" => Ok(Some(Holders::Majority)),
-        count => count.parse().map(|count| Some(Holders::AtLeast(count))).map_err(|_| {
+        "all" => Ok(Some(RequiredAcks::All)),
+        "majority" => Ok(Some(RequiredAcks::Majority)),
+        count => count.parse().map(|count| Some(RequiredAcks::AtLeast(count))).map_err(|_| {
             serde::de::Error::custom(format!("wait must be a number, `majority` or `all`, not {count:?}"))
         }),
     }

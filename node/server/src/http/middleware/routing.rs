@@ -11,7 +11,7 @@ use axum::routing::MethodRouter;
 use hyper::Method;
 
 use crate::http::App;
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 
 /// Paths with their handlers.
 pub(in crate::http) struct Routes {
@@ -28,12 +28,12 @@ type AddMethod = fn(MethodRouter<Arc<App>>, AnyHandler) -> MethodRouter<Arc<App>
 
 /// A handler whose type is erased. Axum has boxed its future already, so a request allocates nothing more.
 #[derive(Clone)]
-struct AnyHandler(Arc<dyn Fn(Request, Arc<App>) -> Pending<Response> + Send + Sync>);
+struct AnyHandler(Arc<dyn Fn(Request, Arc<App>) -> BoxFuture<Response> + Send + Sync>);
 
 /// An async function with the extractors `T` as its arguments.
-pub(in crate::http) trait Endpoint<T>: Handler<T, Arc<App>, Future = Pending<Response>> {}
+pub(in crate::http) trait Endpoint<T>: Handler<T, Arc<App>, Future = BoxFuture<Response>> {}
 
-impl<T, H: Handler<T, Arc<App>, Future = Pending<Response>>> Endpoint<T> for H {}
+impl<T, H: Handler<T, Arc<App>, Future = BoxFuture<Response>>> Endpoint<T> for H {}
 
 impl Routes {
     pub(in crate::http) fn new() -> Routes {
@@ -132,9 +132,9 @@ impl AnyHandler {
 }
 
 impl Handler<(), Arc<App>> for AnyHandler {
-    type Future = Pending<Response>;
+    type Future = BoxFuture<Response>;
 
-    fn call(self, request: Request, app: Arc<App>) -> Pending<Response> {
+    fn call(self, request: Request, app: Arc<App>) -> BoxFuture<Response> {
         self.0(request, app)
     }
 }

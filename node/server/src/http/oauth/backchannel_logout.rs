@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use symbolon_core::ask::Actor;
 use symbolon_core::oauth::{LogoutSchedule, NotifyApps};
+use symbolon_core::request::Actor;
 use tokio::task::JoinSet;
 
 use crate::http::{App, Responder};
@@ -12,24 +12,24 @@ use crate::runtime::task;
 
 impl App {
     /// Sends logout tokens to the apps of a session that was ended at this node.
-    pub(in crate::http) fn tell_apps(self: &Arc<App>, sid: [u8; 16]) {
+    pub(in crate::http) fn notify_logout(self: &Arc<App>, sid: [u8; 16]) {
         if self.handle.view().session_clients(sid).is_some() {
             let app = self.clone();
             task::spawn(async move {
-                app.tell(sid).await;
+                app.send_logout_tokens(sid).await;
             });
         }
     }
 
     /// Sends logout tokens to the apps of all sessions of a user, which were ended at this node.
-    pub(in crate::http) fn tell_all_apps(self: &Arc<App>, user: &str) {
+    pub(in crate::http) fn notify_user_logout(self: &Arc<App>, user: &str) {
         let view = self.handle.view();
-        let mut over = view.untold();
-        over.retain(|sid| view.session_clients(*sid).is_some_and(|clients| clients.user == user));
-        over.into_iter().for_each(|sid| self.tell_apps(sid));
+        let mut pending = view.pending_logouts();
+        pending.retain(|sid| view.session_clients(*sid).is_some_and(|clients| clients.user == user));
+        pending.into_iter().for_each(|sid| self.notify_logout(sid));
     }
 
-    async fn tell(&self, sid: [u8; 16]) -> bool {
+    async fn send_logout_tokens(&self, sid: [u8; 16]) -> bool {
         matches!(self.ask(Actor::Operator, NotifyApps { sid }, None).await, Ok((true, _)))
     }
 }
@@ -43,13 +43,13 @@ impl Responder {
             tokio::time::sleep(LogoutSchedule::SCAN_INTERVAL).await;
             let now = app.clock.now().tick;
             let due = schedule.scan(&app.handle.view(), now);
-            let mut telling = JoinSet::new();
+            let mut tasks = JoinSet::new();
             for sid in due {
                 let app = app.clone();
-                telling.spawn(async move { (sid, app.tell(sid).await) });
+                tasks.spawn(async move { (sid, app.send_logout_tokens(sid).await) });
             }
-            while let Some(Ok((sid, is_told))) = telling.join_next().await {
-                if !is_told {
+            while let Some(Ok((sid, is_notified))) = tasks.join_next().await {
+                if !is_notified {
                     schedule.note_failure(sid, now);
                 }
             }

@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
-use symbolon_core::ask::{Actor, Question, Unavailable};
-use symbolon_core::oauth::{Presentation, UpgradeSecret};
+use symbolon_core::oauth::{ClientRequest, UpgradeSecret};
+use symbolon_core::request::{Actor, Question, Unavailable};
 use tokio::sync::Semaphore;
 
 use crate::http::App;
@@ -32,7 +32,7 @@ impl SecretChecks {
 }
 
 /// Upgrades the client's foreign hash if the request has the matching secret, so that client authentication accepts it.
-pub(super) async fn upgrade(app: &App, request: &Presentation, address: IpAddr) -> Result<(), Unavailable> {
+pub(super) async fn upgrade(app: &App, request: &ClientRequest, address: IpAddr) -> Result<(), Unavailable> {
     let needed = || UpgradeSecret::needed_for(request, &app.handle.view(), app.now());
     if needed().is_empty() {
         return Ok(());

@@ -12,13 +12,13 @@ use hyper::{Method, StatusCode};
 use symbolon_core::oauth::{self, Form, LogOutByRefreshToken, MAX_FORM_BYTES, OAuthError};
 use symbolon_core::state::{Activity, REALM_ENDPOINTS, REALM_PROTOCOL_PATH, View};
 
-use super::public::{answer, cacheable, fail};
-use crate::http::login::people::go;
+use super::public::{cacheable, fail, handle_request};
+use crate::http::login::sign_in_pages::see_other;
 use crate::http::middleware::cors::{self, preflight};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::front::set_path;
-use crate::http::middleware::read::{self, Named};
+use crate::http::middleware::read::{self, PathParams};
 use crate::http::middleware::routing::{Routes, get};
+use crate::http::middleware::well_known::set_path;
 use crate::http::{ApiError, App};
 
 const DISCOVERY: &str = "/.well-known/openid-configuration";
@@ -82,13 +82,13 @@ fn check_served(app: &App, realm: &str) -> Result<(), ApiError> {
     view.realm_issuer(realm).map(drop).ok_or_else(|| unknown_realm(&view))
 }
 
-async fn info(State(app): State<Arc<App>>, Named(realm): Named) -> Result<Response, ApiError> {
+async fn info(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let info = oauth::realm_info(&view, &realm).ok_or_else(|| unknown_realm(&view))?;
     Ok(cacheable(info.to_string(), &view, "application/json"))
 }
 
-async fn discovery(State(app): State<Arc<App>>, Named(realm): Named) -> Result<Response, ApiError> {
+async fn discovery(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let mut metadata = oauth::realm_discovery(&view, &realm).ok_or_else(|| unknown_realm(&view))?;
     metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
@@ -98,21 +98,21 @@ async fn discovery(State(app): State<Arc<App>>, Named(realm): Named) -> Result<R
 /// Redirects to a path below the cluster's issuer. A form is posted again there.
 fn redirect(app: &App, method: &Method, path: &str, query: Option<&str>) -> Response {
     let query = query.map(|query| format!("?{query}")).unwrap_or_default();
-    let mut response = go(&format!("{}{path}{query}", app.handle.view().config.issuer.trim_end_matches('/')));
+    let mut response = see_other(&format!("{}{path}{query}", app.handle.view().config.issuer.trim_end_matches('/')));
     if method == Method::POST && response.status() == StatusCode::SEE_OTHER {
         *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
     }
     response
 }
 
-async fn account(State(app): State<Arc<App>>, Named(realm): Named) -> Result<Response, ApiError> {
+async fn account(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     check_served(&app, &realm)?;
     Ok(redirect(&app, &Method::GET, "/ui/account", None))
 }
 
 async fn authorize(
     State(app): State<Arc<App>>,
-    Named(realm): Named,
+    PathParams(realm): PathParams,
     method: Method,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
@@ -122,7 +122,7 @@ async fn authorize(
 
 async fn sign_out(
     State(app): State<Arc<App>>,
-    Named(realm): Named,
+    PathParams(realm): PathParams,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     check_served(&app, &realm)?;
@@ -132,7 +132,7 @@ async fn sign_out(
 /// A logout by POST: from an app's server with a refresh token, or else a form from a browser.
 async fn log_out(
     State(app): State<Arc<App>>,
-    Named(realm): Named,
+    PathParams(realm): PathParams,
     peer: ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
@@ -149,9 +149,9 @@ async fn log_out(
     if is_from_browser && !head.headers.contains_key(AUTHORIZATION) {
         return Ok(redirect(&app, &Method::POST, "/ui/sign-out", None));
     }
-    Ok(match answer(&app, peer, Request::from_parts(head, body.into()), LogOutByRefreshToken).await {
+    Ok(match handle_request(&app, peer, Request::from_parts(head, body.into()), LogOutByRefreshToken).await {
         Ok(sid) => {
-            app.tell_apps(sid);
+            app.notify_logout(sid);
             let mut response = StatusCode::NO_CONTENT.into_response();
             no_store(response.headers_mut());
             response
@@ -160,11 +160,11 @@ async fn log_out(
     })
 }
 
-async fn cookie_check(State(app): State<Arc<App>>, Named(realm): Named) -> Result<Response, ApiError> {
+async fn cookie_check(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     check_served(&app, &realm).map(|()| frame(COOKIE_CHECK))
 }
 
-async fn login_status(State(app): State<Arc<App>>, Named(realm): Named) -> Result<Response, ApiError> {
+async fn login_status(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     check_served(&app, &realm).map(|()| frame(LOGIN_STATUS))
 }
 

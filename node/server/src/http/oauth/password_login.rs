@@ -1,5 +1,5 @@
-//! `/api/login` and `/api/refresh`: tokens for a user name and a password, for programs that cannot open a browser. Off unless an operator names
-//! the client to which these tokens belong.
+//! Serves `/api/login` and `/api/refresh`, which issue tokens for a username and password to programs that cannot
+//! open a browser. They are disabled unless `tokens.password_login` names the client for these tokens.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,14 +10,14 @@ use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use symbolon_core::ask::Actor;
-use symbolon_core::oauth::{ClaimWish, IssueForLogin, Issued, OAuthError, RenewLogin, TokenReply};
+use symbolon_core::oauth::{ClaimRequest, GrantedTokens, IssueForLogin, OAuthError, RenewLogin, TokenReply};
+use symbolon_core::request::Actor;
 use symbolon_core::state::{Client, Namespace};
 use zeroize::Zeroizing;
 
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::login::session::{MAX_USERNAME_BYTES, SameOrigin};
-use crate::http::login::sign_in::{SignInStep, Visitor};
+use crate::http::login::sign_in::{SignInContext, SignInStep};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{self, Json};
 use crate::http::middleware::routing::{Routes, post};
@@ -35,7 +35,7 @@ struct LoginBody {
     #[serde(deserialize_with = "read::secret")]
     password: Zeroizing<String>,
     #[serde(default)]
-    required_claims: Required,
+    required_claims: RequiredClaims,
     #[serde(default)]
     filter_claims: Vec<String>,
 }
@@ -43,7 +43,7 @@ struct LoginBody {
 /// Claims that the user must have: all those of at least one object.
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "expected an object such as {\"role\": \"admin\"}, or an array of such objects")]
-enum Required {
+enum RequiredClaims {
     All(BTreeMap<String, String>),
     AllOfOne(Vec<BTreeMap<String, String>>),
 }
@@ -54,9 +54,9 @@ struct Refresh {
     refresh: String,
 }
 
-impl Default for Required {
-    fn default() -> Required {
-        Required::AllOfOne(Vec::new())
+impl Default for RequiredClaims {
+    fn default() -> RequiredClaims {
+        RequiredClaims::AllOfOne(Vec::new())
     }
 }
 
@@ -67,25 +67,25 @@ async fn login(
     headers: HeaderMap,
     Json(login): Json<LoginBody>,
 ) -> Result<Response, ApiError> {
-    check_on(&app)?;
+    check_enabled(&app)?;
     let LoginBody { username, password, required_claims, filter_claims } = login;
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
         return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
     let required = match required_claims {
-        Required::All(claims) => vec![claims],
-        Required::AllOfOne(choices) => choices,
+        RequiredClaims::All(claims) => vec![claims],
+        RequiredClaims::AllOfOne(choices) => choices,
     };
-    let visitor = Visitor::for_tokens(&app, peer.ip(), &headers);
-    let SignInStep::In(session, _) = visitor.log_in_enrolled(&username, password).await? else {
+    let visitor = SignInContext::for_tokens(&app, peer.ip(), &headers);
+    let SignInStep::Complete(session, _) = visitor.log_in_enrolled(&username, password).await? else {
         let why = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
              a token: sign in with a browser";
         return Err(ApiError::new(401, "second_factor_required", why));
     };
-    let (wish, user) = (ClaimWish { required, filter: filter_claims }, session.user.clone());
+    let (wish, user) = (ClaimRequest { required, filter: filter_claims }, session.user.clone());
     let question = IssueForLogin { session, wish };
-    let issued = app.ask_noting(Actor::User(user.clone()), question).await?;
-    count(&app, &issued);
+    let issued = app.ask_audited(Actor::User(user.clone()), question).await?;
+    record_metric(&app, &issued);
     let view = app.handle.view();
     let client = view.get::<Client>(&view.config.tokens.password_login);
     render(issued, json!({ "username": view.name_for_app(client, Namespace::Users, &user) }))
@@ -96,19 +96,19 @@ async fn refresh(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     Json(Refresh { refresh }): Json<Refresh>,
 ) -> Result<Response, ApiError> {
-    check_on(&app)?;
+    check_enabled(&app)?;
     let actor = Actor::Anonymous(peer.ip().to_string());
-    let issued = app.ask_noting(actor, RenewLogin { renewal: refresh }).await?;
-    count(&app, &issued);
+    let issued = app.ask_audited(actor, RenewLogin { renewal: refresh }).await?;
+    record_metric(&app, &issued);
     render(issued, json!({}))
 }
 
-fn count(app: &App, issued: &Result<Issued, OAuthError>) {
+fn record_metric(app: &App, issued: &Result<GrantedTokens, OAuthError>) {
     app.meters.token_by("password_login", issued.as_ref().err().map_or(telemetry::OK, |error| error.error));
 }
 
-/// Refuses all requests while the operator has not turned this on, so that nobody can try passwords here.
-fn check_on(app: &App) -> Result<(), ApiError> {
+/// Rejects all requests unless the operator has enabled the feature, so that it cannot be used to guess passwords.
+fn check_enabled(app: &App) -> Result<(), ApiError> {
     let why = "obtaining tokens with a password is disabled: set tokens.password_login to enable it";
     match app.handle.view().config.tokens.password_login.is_empty() {
         true => Err(ApiError::new(404, "off", why)),
@@ -116,7 +116,7 @@ fn check_on(app: &App) -> Result<(), ApiError> {
     }
 }
 
-fn render(issued: Result<Issued, OAuthError>, mut body: Value) -> Result<Response, ApiError> {
+fn render(issued: Result<GrantedTokens, OAuthError>, mut body: Value) -> Result<Response, ApiError> {
     let issued = issued.map_err(|error| match error.status {
         503 => ApiError::new(503, "unavailable", error.description).retry(),
         _ if error.error == "invalid_grant" => ApiError::new(401, "refused", error.description),

@@ -1,4 +1,5 @@
-//! The endpoints of clients and resource servers: tokens, introspection, revocation, keys, metadata.
+//! The token, introspection, revocation, userinfo, JWKS and discovery endpoints, which clients and resource servers
+//! call.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,12 +14,12 @@ use hyper::http::Extensions;
 use hyper::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use symbolon_core::ask::{Actor, Question};
-use symbolon_core::login::client_in_trail;
+use symbolon_core::login::audit_client_id;
 use symbolon_core::oauth::{
-    self, BadProof, BearerError, ClientCertificate, Form, Introspect, IntrospectSigned, IssueToken, KeyProof,
-    MAX_FORM_BYTES, OAuthError, Presentation, PushRequest, Revoke, UnsignedJwt, UserInfo, UserInfoReply,
+    self, BearerError, ClientCertificate, ClientRequest, DpopError, DpopProof, Form, Introspect, IntrospectSigned,
+    IssueToken, MAX_FORM_BYTES, OAuthError, PushRequest, Revoke, UnsignedJwt, UserInfo, UserInfoReply,
 };
+use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
@@ -50,7 +51,7 @@ pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
         .route("/introspect", post(introspect))
 }
 
-/// If the request has a DPoP proof, the answer also brings a nonce for the next one (RFC 9449, section 8.2).
+/// If the request has a DPoP proof, adds a nonce for the next proof to the response (RFC 9449, section 8.2).
 async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let has_proof = request.headers().contains_key(DPOP);
     let mut response = next.run(request).await;
@@ -63,30 +64,30 @@ async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -
 
 async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let (mut polled, mut grant) = (None, None);
-    let question = |shown: Presentation| {
-        polled = device::poll(&shown);
-        grant = shown.form.get("grant_type").map(str::to_owned);
-        IssueToken(shown)
+    let question = |presented: ClientRequest| {
+        polled = device::poll_key(&presented);
+        grant = presented.form.get("grant_type").map(str::to_owned);
+        IssueToken(presented)
     };
-    match answer(&app, peer, request, question).await {
+    match handle_request(&app, peer, request, question).await {
         Ok(issued) => {
             app.meters.token(grant.as_deref(), telemetry::OK);
             if let Some(client) = issued.lacks_groups() {
-                app.say_that_groups_are_missing(client);
+                app.warn_groups_omitted(client);
             }
             render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
         }
         Err(error) => {
-            let error = app.devices.paced(&app, polled, error);
+            let error = app.devices.throttle_poll(&app, polled, error);
             app.meters.token(grant.as_deref(), error.error);
             fail(&app, error)
         }
     }
 }
 
-/// An app pushes an authorization request (RFC 9126).
+/// The pushed authorization request endpoint (RFC 9126).
 async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
-    match answer(&app, peer, request, PushRequest).await {
+    match handle_request(&app, peer, request, PushRequest).await {
         Ok(pushed) => (StatusCode::CREATED, render(&pushed)).into_response(),
         Err(error) => fail(&app, error),
     }
@@ -95,19 +96,21 @@ async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reques
 async fn introspect(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let accepted = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     if accepted.split([',', ';']).any(|kind| kind.trim().eq_ignore_ascii_case(SIGNED_INTROSPECTION)) {
-        return match answer(&app, peer, request, |shown| IntrospectSigned(Introspect::new(shown))).await {
-            Ok(token) => signed(&app, token, SIGNED_INTROSPECTION).await,
+        return match handle_request(&app, peer, request, |presented| IntrospectSigned(Introspect::new(presented)))
+            .await
+        {
+            Ok(token) => jwt_response(&app, token, SIGNED_INTROSPECTION).await,
             Err(error) => fail(&app, error),
         };
     }
-    match answer(&app, peer, request, Introspect::new).await {
+    match handle_request(&app, peer, request, Introspect::new).await {
         Ok(introspection) => render(&introspection),
         Err(error) => fail(&app, error),
     }
 }
 
 async fn revoke(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
-    match answer(&app, peer, request, Revoke::new).await {
+    match handle_request(&app, peer, request, Revoke::new).await {
         Ok(()) => {
             let mut response = StatusCode::OK.into_response();
             no_store(response.headers_mut());
@@ -121,11 +124,12 @@ async fn revoke(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, requ
 async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let bearer = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let shown = bearer.and_then(|value| value.split_once(' '));
-    let shown = shown.filter(|(scheme, _)| ["bearer", "dpop"].iter().any(|known| scheme.eq_ignore_ascii_case(known)));
-    let is_bound = shown.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("dpop"));
+    let presented = bearer.and_then(|value| value.split_once(' '));
+    let presented =
+        presented.filter(|(scheme, _)| ["bearer", "dpop"].iter().any(|known| scheme.eq_ignore_ascii_case(known)));
+    let is_bound = presented.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("dpop"));
     let method = if head.method == Method::POST { "POST" } else { "GET" };
-    let token = match shown {
+    let token = match presented {
         Some((_, token)) => Some(token.to_owned()),
         None if head.method == Method::POST => {
             form(&head.headers, body).await.ok().and_then(|form| form.get("access_token").map(str::to_owned))
@@ -133,11 +137,11 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
         None => None,
     };
     let Some(token) = token else {
-        // A challenge has a parameter at least (RFC 6750, section 3).
-        let realm = oauth::quotable(&app.handle.view().config.issuer);
-        return challenged(StatusCode::UNAUTHORIZED, format!("Bearer realm=\"{realm}\""));
+        // A challenge must have at least one parameter (RFC 6750, section 3).
+        let realm = oauth::sanitize_realm(&app.handle.view().config.issuer);
+        return challenge_response(StatusCode::UNAUTHORIZED, format!("Bearer realm=\"{realm}\""));
     };
-    let question = match (is_bound, key_proof(&head.headers)) {
+    let question = match (is_bound, dpop_proof(&head.headers)) {
         (true, Ok(proof)) => UserInfo::by_dpop(token, method, proof),
         (true, Err(_)) => UserInfo::by_dpop(token, method, None),
         (false, _) => UserInfo::new(token),
@@ -145,7 +149,7 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
     let question = question.with_certificate(certificate(&head.extensions));
     match app.ask(Actor::Anonymous(peer.0.ip().to_string()), question, None).await {
         Ok((Ok(UserInfoReply::Plain(claims)), _)) => render(&claims),
-        Ok((Ok(UserInfoReply::Signed(token)), _)) => signed(&app, token, "application/jwt").await,
+        Ok((Ok(UserInfoReply::Signed(token)), _)) => jwt_response(&app, token, "application/jwt").await,
         Ok((Err(fault), _)) => {
             let (status, name) = match fault {
                 BearerError::InvalidToken | BearerError::Unproven => (StatusCode::UNAUTHORIZED, "invalid_token"),
@@ -153,26 +157,26 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
                 BearerError::BadProof(bad) => {
                     let OAuthError { error, description, .. } = bad.into();
                     let challenge = format!("DPoP error=\"{error}\", error_description=\"{description}\"");
-                    return challenged(StatusCode::UNAUTHORIZED, challenge);
+                    return challenge_response(StatusCode::UNAUTHORIZED, challenge);
                 }
                 BearerError::NotYet => return fail(&app, OAuthError::temporarily_unavailable(&fault.to_string())),
             };
             // The challenge has the scheme that the app used (RFC 9449, section 7.1).
             let scheme = if is_bound { "DPoP" } else { "Bearer" };
-            challenged(status, format!("{scheme} error=\"{name}\", error_description=\"{fault}\""))
+            challenge_response(status, format!("{scheme} error=\"{name}\", error_description=\"{fault}\""))
         }
         Err(unavailable) => fail(&app, OAuthError::temporarily_unavailable(&unavailable.to_string())),
     }
 }
 
-async fn signed(app: &App, token: UnsignedJwt, content_type: &'static str) -> Response {
+async fn jwt_response(app: &App, token: UnsignedJwt, content_type: &'static str) -> Response {
     let token = app.signing_queue.sign(token.is_slow(), || token.sign()).await;
     let mut response = ([(CONTENT_TYPE, content_type)], token).into_response();
     no_store(response.headers_mut());
     response
 }
 
-fn challenged(status: StatusCode, challenge: String) -> Response {
+fn challenge_response(status: StatusCode, challenge: String) -> Response {
     let mut response = status.into_response();
     no_store(response.headers_mut());
     if let Ok(challenge) = HeaderValue::try_from(challenge) {
@@ -185,7 +189,7 @@ async fn jwks(State(app): State<Arc<App>>) -> Response {
     key_set(&app, "application/jwk-set+json", oauth::jwks)
 }
 
-/// Which keys are wanted: `?local=true` leaves out those of other nodes.
+/// The query of `/api/pkeys`: `?local=true` omits the keys of other nodes.
 #[derive(Deserialize)]
 struct KeySelection {
     #[serde(default)]
@@ -199,6 +203,7 @@ async fn pkeys(State(app): State<Arc<App>>, Params(KeySelection { local }): Para
 
 fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall) -> Value) -> Response {
     let view = app.handle.view();
+    // Clients cache the key set, so an incomplete one would make them reject valid tokens.
     if !oauth::jwks_is_complete(&view) {
         return fail(app, OAuthError::temporarily_unavailable("this node does not have all of its signing keys yet"));
     }
@@ -212,42 +217,42 @@ async fn discovery(State(app): State<Arc<App>>) -> Response {
     cacheable(metadata.to_string(), &view, "application/json")
 }
 
-/// Reads the credentials, the form and the proofs of a client's request, and asks the question that is made of them.
-pub(in crate::http) async fn answer<Q, T>(
+/// Parses the credentials, form and proofs of a client's request, builds a `Question` from them, and submits it.
+pub(in crate::http) async fn handle_request<Q, T>(
     app: &App,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
-    question: impl FnOnce(Presentation) -> Q,
+    question: impl FnOnce(ClientRequest) -> Q,
 ) -> Result<T, OAuthError>
 where
     Q: Question<Answer = Result<T, OAuthError>>,
 {
     let (head, body) = request.into_parts();
     let form = form(&head.headers, body).await?;
-    let presentation = Presentation::new(authorization(&head.headers)?, form);
+    let presentation = ClientRequest::new(authorization(&head.headers)?, form);
     let presentation = presentation.with_certificate(certificate(&head.extensions));
     if let Err(unavailable) = super::imported_secrets::upgrade(app, &presentation, peer.ip()).await {
         return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
     }
-    let question = question(presentation.with_proof(key_proof(&head.headers)?));
-    match app.ask_noting_as(Actor::Anonymous(peer.ip().to_string()), question, client_in_trail).await {
+    let question = question(presentation.with_proof(dpop_proof(&head.headers)?));
+    match app.ask_audited_as(Actor::Anonymous(peer.ip().to_string()), question, audit_client_id).await {
         Ok(answer) => answer,
         Err(unavailable) => Err(OAuthError::temporarily_unavailable(&unavailable.to_string())),
     }
 }
 
 /// The client certificate of the connection, if the caller presented one.
-fn certificate(of_request: &Extensions) -> Option<Arc<ClientCertificate>> {
-    of_request.get().cloned()
+fn certificate(extensions: &Extensions) -> Option<Arc<ClientCertificate>> {
+    extensions.get().cloned()
 }
 
 /// The DPoP proof of a request (RFC 9449, section 4.3).
-fn key_proof(headers: &HeaderMap) -> Result<Option<KeyProof>, OAuthError> {
+fn dpop_proof(headers: &HeaderMap) -> Result<Option<DpopProof>, OAuthError> {
     let mut values = headers.get_all(DPOP).iter();
     let first = values.next().map(|value| value.to_str().unwrap_or_default());
     match values.next() {
-        None => Ok(first.map(KeyProof::new)),
-        Some(_) => Err(BadProof::Invalid("the request has more than one DPoP header").into()),
+        None => Ok(first.map(DpopProof::new)),
+        Some(_) => Err(DpopError::Invalid("the request has more than one DPoP header").into()),
     }
 }
 
@@ -260,9 +265,9 @@ async fn form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
             )
         });
     }
-    let bytes = read::body(body, MAX_FORM_BYTES).await.map_err(|unread| {
-        let (status, sentence) = unread.status_and_sentence();
-        OAuthError { status, ..OAuthError::invalid_request(sentence) }
+    let bytes = read::body(body, MAX_FORM_BYTES).await.map_err(|error| {
+        let (status, message) = error.status_and_sentence();
+        OAuthError { status, ..OAuthError::invalid_request(message) }
     })?;
     Form::parse(&bytes)
 }

@@ -1,4 +1,4 @@
-//! Apps that register themselves (RFC 7591), and manage their registrations (RFC 7592).
+//! Dynamic client registration (RFC 7591) and registration management (RFC 7592).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::AUTHORIZATION;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::Value;
-use symbolon_core::admin::{Manage, ManageRegistration, Register};
-use symbolon_core::ask::Actor;
+use symbolon_core::admin::{ManageRegistration, Register, RegistrationAction};
 use symbolon_core::oauth::OAuthError;
+use symbolon_core::request::Actor;
 use zeroize::Zeroizing;
 
 use super::public::{fail, render};
@@ -21,7 +21,7 @@ use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::net::callers::network;
 
-/// The most bytes of a client's metadata.
+/// The maximum size of a client's metadata.
 const MAX_BYTES: usize = 64 << 10;
 /// Registrations that one address may make at once.
 pub(in crate::http) const BURST: u64 = 200;
@@ -46,12 +46,12 @@ async fn register(
         return fail(&app, OAuthError { status: 429, ..error });
     }
     let token = bearer(request.headers());
-    let document = match document(request).await {
+    let document = match read_metadata(request).await {
         Ok(document) => document,
         Err(error) => return fail(&app, error),
     };
     let question = Register::new(document, token);
-    match app.ask_noting(Actor::Anonymous(peer.ip().to_string()), question).await {
+    match app.ask_audited(Actor::Anonymous(peer.ip().to_string()), question).await {
         Ok(Ok(record)) => (StatusCode::CREATED, render(&record)).into_response(),
         Ok(Err(error)) => fail(&app, error),
         Err(unavailable) => fail(&app, OAuthError::temporarily_unavailable(&unavailable.to_string())),
@@ -69,15 +69,15 @@ async fn manage(
     };
     let token = Zeroizing::new(bearer(request.headers()).unwrap_or_default());
     let wish = match *request.method() {
-        Method::PUT => match document(request).await {
-            Ok(document) => Manage::Replace(document),
+        Method::PUT => match read_metadata(request).await {
+            Ok(document) => RegistrationAction::Replace(document),
             Err(error) => return fail(&app, error),
         },
-        Method::DELETE => Manage::Delete,
-        _ => Manage::Read,
+        Method::DELETE => RegistrationAction::Delete,
+        _ => RegistrationAction::Read,
     };
     let question = ManageRegistration { id: id.clone(), token, wish };
-    match app.ask_noting(Actor::Anonymous(peer.ip().to_string()), question).await {
+    match app.ask_audited(Actor::Anonymous(peer.ip().to_string()), question).await {
         Ok(Ok(Value::Null)) => StatusCode::NO_CONTENT.into_response(),
         Ok(Ok(record)) => render(&record),
         Ok(Err(error)) => fail(&app, error),
@@ -85,16 +85,17 @@ async fn manage(
     }
 }
 
-async fn document(request: Request) -> Result<Value, OAuthError> {
-    let wrong = |problem: &str| OAuthError::invalid_request(problem);
+async fn read_metadata(request: Request) -> Result<Value, OAuthError> {
+    let invalid = |problem: &str| OAuthError::invalid_request(problem);
     if !read::is_type(request.headers(), "application/json") {
-        return Err(OAuthError { status: 415, ..wrong("Content-Type must be application/json") });
+        return Err(OAuthError { status: 415, ..invalid("Content-Type must be application/json") });
     }
-    let body = read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| {
-        let (status, sentence) = unread.status_and_sentence();
-        OAuthError { status, ..wrong(sentence) }
+    let body = read::body(request.into_body(), MAX_BYTES).await.map_err(|error| {
+        let (status, message) = error.status_and_sentence();
+        OAuthError { status, ..invalid(message) }
     })?;
-    serde_json::from_slice(&body).map_err(|problem| wrong(&format!("the request body is not valid JSON: {problem}")))
+    serde_json::from_slice(&body)
+        .map_err(|problem| invalid(&format!("the request body is not valid JSON: {problem}")))
 }
 
 fn bearer(headers: &HeaderMap) -> Option<String> {

@@ -8,7 +8,7 @@ pub(in crate::http) struct SigningQueue(Semaphore);
 
 impl SigningQueue {
     /// A queue with permits for half of the cores, and at least one.
-    pub(in crate::http) fn of_this_machine() -> SigningQueue {
+    pub(in crate::http) fn for_available_cores() -> SigningQueue {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         SigningQueue(Semaphore::new((cores / 2).max(1)))
     }

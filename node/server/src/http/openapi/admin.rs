@@ -11,10 +11,10 @@ pub(super) fn operations() -> Vec<Operation> {
     let sessions = [
         post("/api/auth/login", sign_in)
             .body::<Credentials>(json!({ "username": "ada", "password": "…" }))
-            .fails(&[401, 403, 429, 503])
+            .errors(&[401, 403, 429, 503])
             .returns::<CurrentSession>(200),
-        get("/api/auth/session", "Returns the signed-in user.").by(Session).returns::<CurrentSession>(200),
-        post("/api/auth/logout", "Ends the session.").by(Session).says(&[204]),
+        get("/api/auth/session", "Returns the signed-in user.").auth(Session).returns::<CurrentSession>(200),
+        post("/api/auth/logout", "Ends the session.").auth(Session).responds_empty(&[204]),
     ];
     sessions.into_iter().chain(crate::http::admin::operations()).collect()
 }

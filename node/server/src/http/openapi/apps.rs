@@ -1,15 +1,15 @@
-//! The operations for apps and resource servers. Each of their routes has its line here.
+//! Describes the operations for apps and resource servers. Each of their routes needs an entry here.
 
 use serde_json::{Value, json};
 use symbolon_core::oauth::grants;
 
-use super::operation::AllowedCaller::{Client, Token, TokenOrAnybody};
+use super::operation::AllowedCaller::{Client, Token, TokenOrAnonymous};
 use super::operation::{FORM, Operation, delete, get, post, put};
-use super::shape::{a, all, maybe, one_of};
+use super::shape::{all_of, nullable, one_of, schema_ref};
 
 const HTML: &str = "text/html";
 
-/// The operations for apps that sign people in, and for clients that request tokens.
+/// The operations for apps that sign users in, and for clients that request tokens.
 pub(super) fn apps() -> Vec<Operation> {
     let sent = "Accepts the same parameters as GET, in a form-encoded body.";
     let pushed = json!({ "request_uri": "urn:ietf:params:oauth:request_uri:…", "expires_in": 60 });
@@ -19,72 +19,71 @@ pub(super) fn apps() -> Vec<Operation> {
             "Authorization endpoint. Signs the user in, then redirects to the app's redirect URI with an \
              authorization code.",
         )
-        .asks(&wishes())
-        .gives_as(200, HTML, json!(""))
-        .says(&[303])
-        .gives_as(400, HTML, json!(""))
-        .gives_as(503, HTML, json!("")),
-        post("/authorize", sent).takes(FORM, json!({ "*": null }), wish()).says(&[303]).gives_as(
-            400,
-            HTML,
-            json!(""),
-        ),
+        .query(&authorize_params())
+        .responds_as(200, HTML, json!(""))
+        .responds_empty(&[303])
+        .responds_as(400, HTML, json!(""))
+        .responds_as(503, HTML, json!("")),
+        post("/authorize", sent)
+            .accepts(FORM, json!({ "*": null }), authorize_example())
+            .responds_empty(&[303])
+            .responds_as(400, HTML, json!("")),
         post("/par", "Accepts a pushed authorization request (RFC 9126).")
-            .of_oauth()
-            .by(Client)
-            .form(with_client(json!({ "*": null })), wish())
-            .gives(201, pushed),
+            .oauth_errors()
+            .auth(Client)
+            .form(with_client_auth(json!({ "*": null })), authorize_example())
+            .responds(201, pushed),
         post("/token", "Token endpoint. Exchanges an authorization grant for tokens.")
-            .of_oauth()
-            .by(Client)
-            .form(with_client(grant()), json!({ "grant_type": "client_credentials" }))
-            .gives(200, a("Token")),
+            .oauth_errors()
+            .auth(Client)
+            .form(with_client_auth(token_request()), json!({ "grant_type": "client_credentials" }))
+            .responds(200, schema_ref("Token")),
         post(
             "/device_authorization",
             "Starts the device authorization flow, and returns a code for the user to enter in a browser (RFC 8628).",
         )
-        .of_oauth()
-        .by(Client)
-        .form(with_client(json!({ "scope?": "", "*": null })), json!({ "scope": "openid" }))
-        .fails(&[429])
-        .gives(200, device()),
+        .oauth_errors()
+        .auth(Client)
+        .form(with_client_auth(json!({ "scope?": "", "*": null })), json!({ "scope": "openid" }))
+        .errors(&[429])
+        .responds(200, device_response()),
         post("/revoke", "Revokes a token (RFC 7009).")
-            .of_oauth()
-            .by(Client)
-            .form(with_client(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
-            .says(&[200]),
+            .oauth_errors()
+            .auth(Client)
+            .form(with_client_auth(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
+            .responds_empty(&[200]),
         userinfo(get("/userinfo", "Returns claims about the signed-in user.")),
         userinfo(post(
             "/userinfo",
             "Returns claims about the signed-in user. The access token may also be sent in a form-encoded body.",
         )),
         get("/ui/sign-out", "Signs the user out at an app's request (OpenID Connect RP-Initiated Logout).")
-            .asks(&[
+            .query(&[
                 ("id_token_hint?", "An ID token previously issued for the user.", json!("")),
                 ("client_id?", "The app's client ID.", json!("")),
                 ("post_logout_redirect_uri?", "URI to redirect to after sign-out.", json!("")),
                 ("state?", "Opaque value that is returned in the redirect.", json!("")),
             ])
-            .gives_as(200, HTML, json!(""))
-            .says(&[303])
-            .gives_as(503, HTML, json!("")),
+            .responds_as(200, HTML, json!(""))
+            .responds_empty(&[303])
+            .responds_as(503, HTML, json!("")),
         post("/ui/sign-out", "Accepts the same parameters as GET, in a form-encoded body.")
-            .takes(FORM, json!({ "*": null }), json!({ "id_token_hint": "eyJ…" }))
-            .fails(&[400, 408, 413])
-            .gives_as(200, HTML, json!(""))
-            .says(&[303])
-            .gives_as(503, HTML, json!("")),
+            .accepts(FORM, json!({ "*": null }), json!({ "id_token_hint": "eyJ…" }))
+            .errors(&[400, 408, 413])
+            .responds_as(200, HTML, json!(""))
+            .responds_empty(&[303])
+            .responds_as(503, HTML, json!("")),
         get("/.well-known/openid-configuration", "Returns the OpenID Connect discovery document.")
-            .gives(200, metadata()),
+            .responds(200, metadata()),
         get("/.well-known/oauth-authorization-server", "Returns the OAuth authorization server metadata (RFC 8414).")
-            .gives(200, metadata()),
+            .responds(200, metadata()),
     ]
 }
 
 /// The operations for programs without a browser, and for apps that register themselves.
 pub(super) fn registration() -> Vec<Operation> {
-    let record = || all(&[a("Client"), registered()]);
-    let manage = |operation: Operation| operation.of_oauth().by(Token);
+    let record = || all_of(&[schema_ref("Client"), registration_fields()]);
+    let manage = |operation: Operation| operation.oauth_errors().auth(Token);
     let id = "/register/{id}";
     vec![
         post(
@@ -93,25 +92,25 @@ pub(super) fn registration() -> Vec<Operation> {
              required. While an MCP server is registered, a request without a token can instead get a public client \
              that is valid only for MCP servers, and has no registration access token.",
         )
-        .of_oauth()
-        .by(TokenOrAnybody)
-        .json(document(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
-        .fails(&[429])
-        .gives(201, all(&[a("Client"), newly_registered()])),
+        .oauth_errors()
+        .auth(TokenOrAnonymous)
+        .json(client_metadata(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
+        .errors(&[429])
+        .responds(201, all_of(&[schema_ref("Client"), new_registration_fields()])),
         manage(get(id, "Returns a client registration. Requires its registration access token (RFC 7592)."))
-            .gives(200, record()),
+            .responds(200, record()),
         manage(put(id, "Replaces a client registration."))
-            .json(document(), json!({ "client_id": "…", "redirect_uris": ["https://app.example.org/back"] }))
-            .gives(200, record()),
-        manage(delete(id, "Deletes a client registration.")).says(&[204]),
+            .json(client_metadata(), json!({ "client_id": "…", "redirect_uris": ["https://app.example.org/back"] }))
+            .responds(200, record()),
+        manage(delete(id, "Deletes a client registration.")).responds_empty(&[204]),
         post("/api/login", "Issues tokens for a username and password, if `tokens.password_login` is set.")
-            .json(password(), json!({ "username": "ada", "password": "…" }))
-            .fails(&[401, 403, 404, 429, 503])
-            .gives(200, json!({ "username": "ada", "token": "", "refresh": "" })),
+            .json(login_request(), json!({ "username": "ada", "password": "…" }))
+            .errors(&[401, 403, 404, 429, 503])
+            .responds(200, json!({ "username": "ada", "token": "", "refresh": "" })),
         post("/api/refresh", "Exchanges a refresh token from /api/login for new tokens.")
             .json(json!({ "refresh": "" }), json!({ "refresh": "…" }))
-            .fails(&[401, 404, 503])
-            .gives(200, json!({ "token": "", "refresh": "" })),
+            .errors(&[401, 404, 503])
+            .responds(200, json!({ "token": "", "refresh": "" })),
     ]
 }
 
@@ -119,7 +118,11 @@ pub(super) fn registration() -> Vec<Operation> {
 pub(super) fn resource_servers() -> Vec<Operation> {
     let local = "Omits the keys of other nodes.";
     let keys = |path, about| {
-        get(path, about).of_oauth().fails(&[503]).gives_as(200, "application/jwk-set+json", a("KeySet"))
+        get(path, about).oauth_errors().errors(&[503]).responds_as(
+            200,
+            "application/jwk-set+json",
+            schema_ref("KeySet"),
+        )
     };
     vec![
         keys(
@@ -128,27 +131,27 @@ pub(super) fn resource_servers() -> Vec<Operation> {
         ),
         keys("/.well-known/jwks.json", "Returns the same keys as /jwks."),
         get("/api/pkeys", "Returns the same keys as /jwks, with the time after which they should be fetched again.")
-            .of_oauth()
-            .asks(&[("local?", local, json!(false))])
-            .fails(&[503])
-            .gives(400, a("Error"))
-            .gives(200, all(&[a("KeySet"), json!({ "exp": "2026-12-17T21:00:00Z" })])),
+            .oauth_errors()
+            .query(&[("local?", local, json!(false))])
+            .errors(&[503])
+            .responds(400, schema_ref("Error"))
+            .responds(200, all_of(&[schema_ref("KeySet"), json!({ "exp": "2026-12-17T21:00:00Z" })])),
         post("/introspect", "Returns whether a token is active, and its metadata (RFC 7662).")
-            .of_oauth()
-            .by(Client)
-            .form(with_client(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
-            .gives(200, a("Introspection")),
+            .oauth_errors()
+            .auth(Client)
+            .form(with_client_auth(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
+            .responds(200, schema_ref("Introspection")),
     ]
 }
 
 fn userinfo(operation: Operation) -> Operation {
     let claims = json!({ "sub": "", "*": null });
-    let signed = operation.of_oauth().by(Token).gives_as(200, "application/jwt", json!(""));
-    signed.gives(200, claims).says(&[401, 403])
+    let signed = operation.oauth_errors().auth(Token).responds_as(200, "application/jwt", json!(""));
+    signed.responds(200, claims).responds_empty(&[401, 403])
 }
 
 /// The parameters of an authorization request.
-fn wishes() -> Vec<(&'static str, &'static str, Value)> {
+fn authorize_params() -> Vec<(&'static str, &'static str, Value)> {
     let text = || json!("");
     vec![
         ("client_id", "The app's client ID.", text()),
@@ -169,7 +172,7 @@ fn wishes() -> Vec<(&'static str, &'static str, Value)> {
     ]
 }
 
-fn wish() -> Value {
+fn authorize_example() -> Value {
     json!({
         "client_id": "…",
         "response_type": "code",
@@ -181,13 +184,13 @@ fn wish() -> Value {
 }
 
 /// A form, and the parameters with which a client may authenticate.
-fn with_client(form: Value) -> Value {
+fn with_client_auth(form: Value) -> Value {
     let proof =
         json!({ "client_id?": "", "client_secret?": "", "client_assertion?": "", "client_assertion_type?": "" });
-    all(&[form, proof])
+    all_of(&[form, proof])
 }
 
-fn grant() -> Value {
+fn token_request() -> Value {
     json!({
         "grant_type": one_of(grants::ALL.iter().map(|grant| grant.name)),
         "scope?": "",
@@ -200,7 +203,7 @@ fn grant() -> Value {
     })
 }
 
-fn device() -> Value {
+fn device_response() -> Value {
     json!({ "device_code": "", "user_code": "", "verification_uri": "", "expires_in": 600, "interval": 5 })
 }
 
@@ -208,11 +211,11 @@ fn metadata() -> Value {
     json!({ "issuer": "", "authorization_endpoint": "", "token_endpoint": "", "jwks_uri": "", "*": null })
 }
 
-fn document() -> Value {
-    json!({ "redirect_uris": [""], "client_name?": maybe(&json!("")), "token_endpoint_auth_method?": null, "*": null })
+fn client_metadata() -> Value {
+    json!({ "redirect_uris": [""], "client_name?": nullable(&json!("")), "token_endpoint_auth_method?": null, "*": null })
 }
 
-fn registered() -> Value {
+fn registration_fields() -> Value {
     json!({
         "registration_access_token": "",
         "registration_client_uri": "",
@@ -222,8 +225,8 @@ fn registered() -> Value {
     })
 }
 
-/// Like [`registered`]. The registration of an MCP client is not stored, so it cannot be managed.
-fn newly_registered() -> Value {
+/// Like [`registration_fields`]. The registration of an MCP client is not stored, so it cannot be managed.
+fn new_registration_fields() -> Value {
     json!({
         "registration_access_token?": "",
         "registration_client_uri?": "",
@@ -233,6 +236,6 @@ fn newly_registered() -> Value {
     })
 }
 
-fn password() -> Value {
+fn login_request() -> Value {
     json!({ "username": "", "password": "", "required_claims?": [{ "*": "" }], "filter_claims?": [""] })
 }

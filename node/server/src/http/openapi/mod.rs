@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 use symbolon_core::login::session::cookie_name;
 
 pub(super) use derived::response;
-pub(super) use operation::{AcceptedInput, Draft, Operation};
-pub(super) use shape::{a, all, sent_name, told_name, whole};
+pub(super) use operation::{AcceptedInput, DraftOperation, Operation};
+pub(super) use shape::{all_of, integer_in, request_schema_name, response_schema_name, schema_ref};
 
 use super::App;
 use crate::http::middleware::routing::{Routes, get};
@@ -73,7 +73,7 @@ fn document(app: &App) -> Value {
         "servers": [{ "url": config.issuer.trim_end_matches('/') }],
         "tags": parts.iter().map(|(tag, about, _)| json!({ "name": tag, "description": about })).collect::<Vec<_>>(),
         "components": {
-            "schemas": shape::named(),
+            "schemas": shape::named_schemas(),
             "securitySchemes": {
                 "client": { "type": "http", "scheme": "basic", "description": "The client ID and client secret." },
                 "token": { "type": "http", "scheme": "bearer" },
@@ -83,7 +83,7 @@ fn document(app: &App) -> Value {
         },
     });
     for (tag, _, operations) in &parts {
-        operations.iter().for_each(|operation| operation.tell(tag, &mut document));
+        operations.iter().for_each(|operation| operation.write_to(tag, &mut document));
     }
     document
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde_json::{Map, Value, json};
 
 use super::derived::{request, response};
-use super::shape::{a, all, closed, like, schema, text, whole};
+use super::shape::{all_of, closed_schema, infer_schema, integer_in, schema, schema_ref, string_matching};
 use crate::http::admin::conditional::has_etag;
 
 const JSON: &str = "application/json";
@@ -15,24 +15,24 @@ pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 /// The description of the field `next` of a page.
 const NEXT_PAGE: &str = "The URL of the next page, relative to the request's URL. Absent on the last page.";
 
-/// Who may call.
+/// The authentication that an operation requires.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AllowedCaller {
-    Anybody,
+    Anonymous,
     /// A client, with its secret or another proof.
     Client,
     /// A client that sends its access token.
     Token,
-    /// A client that sends its access token, or anybody if the operator allows that.
-    TokenOrAnybody,
-    /// Somebody who logged in.
+    /// A client with an access token, or an anonymous caller if the operator allows that.
+    TokenOrAnonymous,
+    /// A signed-in user.
     Session,
-    /// An administrator who logged in.
+    /// A signed-in administrator, or a caller with an API token.
     Admin,
 }
 
 /// The description of an admin route. It becomes an [`Operation`] only when a successful response is declared.
-pub(in crate::http) type Draft = Operation<false>;
+pub(in crate::http) type DraftOperation = Operation<false>;
 
 /// One method at one path.
 pub(in crate::http) struct Operation<const IS_COMPLETE: bool = true> {
@@ -42,7 +42,7 @@ pub(in crate::http) struct Operation<const IS_COMPLETE: bool = true> {
     caller: AllowedCaller,
     error: &'static str,
     parameters: Vec<Value>,
-    /// The content type of what is sent, its schema in the notation of [`like`], and an example.
+    /// The request body's content type, its schema in the notation of [`infer_schema`], and an example.
     takes: Option<(&'static str, Value, Value)>,
     /// For each status its content types with their schemas.
     answers: BTreeMap<u16, Map<String, Value>>,
@@ -81,79 +81,80 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
             method,
             path: path.to_owned(),
             about: about.to_owned(),
-            caller: AllowedCaller::Anybody,
+            caller: AllowedCaller::Anonymous,
             error: "Error",
             parameters: Vec::new(),
             takes: None,
             answers: BTreeMap::new(),
         };
-        let places = path.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
-        let places = places.map(|name| {
-            let schema = if name == "sid" { text("^[0-9a-fA-F]{32}$") } else { text("^.") };
-            json!({ "name": name, "in": "path", "required": true, "schema": like(&schema) })
+        let path_params = path.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+        let path_params = path_params.map(|name| {
+            let schema = if name == "sid" { string_matching("^[0-9a-fA-F]{32}$") } else { string_matching("^.") };
+            json!({ "name": name, "in": "path", "required": true, "schema": infer_schema(&schema) })
         });
-        let parameters: Vec<Value> = places.collect();
-        let operation = if parameters.is_empty() { operation } else { operation.fails(&[400]) };
+        let parameters: Vec<Value> = path_params.collect();
+        let operation = if parameters.is_empty() { operation } else { operation.errors(&[400]) };
         Operation { parameters, ..operation }
     }
 
     pub(in crate::http) fn for_admins(method: &'static str, path: &str) -> Self {
-        Self::new(method, path, "").by(AllowedCaller::Admin)
+        Self::new(method, path, "").auth(AllowedCaller::Admin)
     }
 
     /// Sets the summary.
-    pub(in crate::http) fn about(self, summary: &str) -> Self {
+    pub(in crate::http) fn summary(self, summary: &str) -> Self {
         Operation { about: summary.to_owned(), ..self }
     }
 
     fn complete(self) -> Operation {
-        let Operation { method, path, about, caller, error, parameters, takes, answers } = self;
-        Operation { method, path, about, caller, error, parameters, takes, answers }
+        let Operation { method, path, about, caller, error, parameters, takes, answers: responses } = self;
+        Operation { method, path, about, caller, error, parameters, takes, answers: responses }
     }
 
     /// Sets who may call the operation, and adds the errors that other callers get.
-    pub(super) fn by(self, caller: AllowedCaller) -> Self {
-        let changes = self.method != "get";
+    pub(super) fn auth(self, caller: AllowedCaller) -> Self {
+        let is_write = self.method != "get";
         let operation = Self { caller, ..self };
         match caller {
-            AllowedCaller::Anybody => operation,
-            AllowedCaller::Client | AllowedCaller::Token | AllowedCaller::TokenOrAnybody => {
-                operation.fails(&[401, 503])
+            AllowedCaller::Anonymous => operation,
+            AllowedCaller::Client | AllowedCaller::Token | AllowedCaller::TokenOrAnonymous => {
+                operation.errors(&[401, 503])
             }
-            AllowedCaller::Session if changes => operation.fails(&[401, 403, 503]),
-            AllowedCaller::Session => operation.fails(&[401, 503]),
-            AllowedCaller::Admin if changes => operation.fails(&[400, 401, 403, 412, 429, 503]),
-            AllowedCaller::Admin => operation.fails(&[400, 401, 403, 429, 503]),
+            AllowedCaller::Session if is_write => operation.errors(&[401, 403, 503]),
+            AllowedCaller::Session => operation.errors(&[401, 503]),
+            AllowedCaller::Admin if is_write => operation.errors(&[400, 401, 403, 412, 429, 503]),
+            AllowedCaller::Admin => operation.errors(&[400, 401, 403, 429, 503]),
         }
     }
 
     /// Makes the operation use OAuth 2.0 errors. Must be called before the methods that add errors.
-    pub(super) fn of_oauth(self) -> Self {
+    pub(super) fn oauth_errors(self) -> Self {
         Operation { error: "OAuthError", ..self }
     }
 
-    /// Parameters of the query string: name, meaning, and an example. A name that ends in `?` may be missing.
-    pub(in crate::http) fn asks(mut self, parameters: &[(&str, &str, Value)]) -> Self {
+    /// Declares query parameters, each with a name, a description and an example. A name that ends in `?` is
+    /// optional.
+    pub(in crate::http) fn query(mut self, parameters: &[(&str, &str, Value)]) -> Self {
         self.parameters.extend(parameters.iter().map(|(name, about, example)| {
             json!({
                 "name": name.trim_end_matches('?'),
                 "in": "query",
                 "required": !name.ends_with('?'),
                 "description": about,
-                "schema": like(example),
+                "schema": infer_schema(example),
             })
         }));
         self
     }
 
-    /// Takes a body of this content type. `like` gives its schema; `example` is for people, who can send it as it is.
-    pub(in crate::http) fn takes(self, content_type: &'static str, like: Value, example: Value) -> Self {
-        Operation { takes: Some((content_type, like, example)), ..self }
+    /// Declares a request body by its content type, its schema and an example that readers can send unchanged.
+    pub(in crate::http) fn accepts(self, content_type: &'static str, shape: Value, example: Value) -> Self {
+        Operation { takes: Some((content_type, shape, example)), ..self }
     }
 
     /// Declares a JSON request body, and adds the errors of parsing it.
-    pub(in crate::http) fn json(self, like: Value, example: Value) -> Self {
-        self.takes(JSON, like, example).fails(&[400, 408, 413, 415])
+    pub(in crate::http) fn json(self, shape: Value, example: Value) -> Self {
+        self.accepts(JSON, shape, example).errors(&[400, 408, 413, 415])
     }
 
     /// Declares a JSON request body of the type `T`.
@@ -162,63 +163,63 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     }
 
     /// Declares a form request body, and adds the errors of parsing it.
-    pub(super) fn form(self, like: Value, example: Value) -> Self {
-        self.takes(FORM, like, example).fails(&[400, 408, 413, 415])
+    pub(super) fn form(self, shape: Value, example: Value) -> Self {
+        self.accepts(FORM, shape, example).errors(&[400, 408, 413, 415])
     }
 
-    /// Answers with JSON like this.
-    pub(in crate::http) fn gives(self, status: u16, example: Value) -> Operation {
-        self.gives_as(status, JSON, example)
+    /// Declares a JSON response whose schema is inferred from `example`.
+    pub(in crate::http) fn responds(self, status: u16, example: Value) -> Operation {
+        self.responds_as(status, JSON, example)
     }
 
     /// Declares a JSON response of the type `T`.
     pub(in crate::http) fn returns<T: JsonSchema>(self, status: u16) -> Operation {
-        self.gives(status, response::<T>())
+        self.responds(status, response::<T>())
     }
 
     /// Declares a response with the given content type.
-    pub(in crate::http) fn gives_as(mut self, status: u16, content_type: &str, example: Value) -> Operation {
-        let content = json!({ "schema": like(&example) });
+    pub(in crate::http) fn responds_as(mut self, status: u16, content_type: &str, example: Value) -> Operation {
+        let content = json!({ "schema": infer_schema(&example) });
         self.answers.entry(status).or_default().insert(content_type.to_owned(), content);
         self.complete()
     }
 
-    /// Answers without a body.
-    pub(in crate::http) fn says(mut self, statuses: &[u16]) -> Operation {
+    /// Declares responses without a body.
+    pub(in crate::http) fn responds_empty(mut self, statuses: &[u16]) -> Operation {
         self.answers.extend(statuses.iter().map(|status| (*status, Map::new())));
         self.complete()
     }
 
-    /// Answers with an error.
-    pub(in crate::http) fn fails(mut self, statuses: &[u16]) -> Self {
-        let content = json!({ "schema": like(&a(self.error)) });
+    /// Declares error responses.
+    pub(in crate::http) fn errors(mut self, statuses: &[u16]) -> Self {
+        let content = json!({ "schema": infer_schema(&schema_ref(self.error)) });
         for status in statuses {
             self.answers.entry(*status).or_default().insert(JSON.to_owned(), content.clone());
         }
         self
     }
 
-    /// Marks the operation as a change. Callers may choose how many nodes must hold it before the answer.
-    pub(in crate::http) fn waits(self) -> Self {
-        let holders =
+    /// Declares the write concern parameters, which set how many peers must store the change before the response.
+    pub(in crate::http) fn with_write_concern(self) -> Self {
+        let wait_help =
             "Number of peers that must store the change before the node responds: a number, `majority` or `all`.";
-        let time = "Maximum time to wait for replication, up to 60000. The response lists the peers that stored the \
+        let timeout_help = "Maximum time to wait for replication, up to 60000. The response lists the peers that stored the \
              change. Without `wait`, the node waits for the reachable peers.";
-        self.asks(&[
-            ("wait?", holders, text("^(all|majority|[0-9]{1,3})$")),
-            ("timeout_ms?", time, whole(0, u64::MAX)),
+        self.query(&[
+            ("wait?", wait_help, string_matching("^(all|majority|[0-9]{1,3})$")),
+            ("timeout_ms?", timeout_help, integer_in(0, u64::MAX)),
         ])
-        .fails(&[400])
+        .errors(&[400])
     }
 
     /// A change whose response has the fields of `result` and of a receipt.
     pub(in crate::http) fn with_receipt(self, status: u16, result: Value) -> Operation {
-        self.waits().gives(status, all(&[result, a("Receipt")]))
+        self.with_write_concern().responds(status, all_of(&[result, schema_ref("Receipt")]))
     }
 
-    /// A change whose answer is empty, or says which nodes hold the change if the caller asked for that.
-    pub(in crate::http) fn done(self) -> Operation {
-        self.waits().gives(200, a("Receipt")).says(&[204])
+    /// Declares a change whose response is empty, or a receipt if the caller requested a write concern.
+    pub(in crate::http) fn empty_or_receipt(self) -> Operation {
+        self.with_write_concern().responds(200, schema_ref("Receipt")).responds_empty(&[204])
     }
 
     /// Marks the operation as returning one page of a sorted collection, as a list in the field `name`.
@@ -230,11 +231,11 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     pub(in crate::http) fn paged_by_default(self, default_limit: usize, name: &str, entry: Value) -> Operation {
         let limit = &format!("Maximum number of results. The default is {default_limit} and the limit is 1000.");
         let next = schema(json!({ "type": "string", "description": NEXT_PAGE }));
-        self.asks(&[
+        self.query(&[
             ("after?", "Returns only results after this ID.", json!("")),
-            ("limit?", limit.as_str(), whole(0, u64::MAX)),
+            ("limit?", limit.as_str(), integer_in(0, u64::MAX)),
         ])
-        .gives(200, json!({ name: [entry], "next?": next }))
+        .responds(200, json!({ name: [entry], "next?": next }))
     }
 
     /// The query parameters and the body that the operation accepts.
@@ -245,7 +246,7 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     }
 
     fn describe_etag(&self, operation: &mut Value) {
-        let schema = like(&json!(""));
+        let schema = infer_schema(&json!(""));
         if self.method == "get" {
             let etag = json!({ "description": "The object's revision, for `If-Match`.", "schema": schema });
             operation["responses"]["200"]["headers"] = json!({ "ETag": etag });
@@ -262,46 +263,47 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     }
 
     /// Writes the operation into the OpenAPI document, under its path and method.
-    pub(super) fn tell(&self, tag: &str, document: &mut Value) {
+    pub(super) fn write_to(&self, tag: &str, document: &mut Value) {
         let words = self.path.split(['/', '{', '}', '.', '-']).filter(|word| !word.is_empty());
         let id: Vec<&str> = std::iter::once(self.method).chain(words).collect();
-        let answers: Map<String, Value> =
-            self.answers.iter().map(|(status, content)| answer(*status, content)).collect();
+        let responses: Map<String, Value> =
+            self.answers.iter().map(|(status, content)| response_entry(*status, content)).collect();
         let mut operation = json!({
             "operationId": id.join("_"),
             "tags": [tag],
             "summary": self.about,
-            "description": who(self.caller),
+            "description": auth_description(self.caller),
             "parameters": self.parameters,
-            "responses": answers,
+            "responses": responses,
             "security": security(self.caller),
         });
         if self.parameters.iter().any(|parameter| parameter["name"] == "limit") {
-            let link = json!({ "description": "The next page, with `rel=\"next\"`.", "schema": like(&json!("")) });
+            let link =
+                json!({ "description": "The next page, with `rel=\"next\"`.", "schema": infer_schema(&json!("")) });
             operation["responses"]["200"]["headers"] = json!({ "Link": link });
         }
         if has_etag(&self.path) {
             self.describe_etag(&mut operation);
         }
         if let Some((content_type, shape, example)) = &self.takes {
-            let schema = if *content_type == JSON { closed(shape) } else { like(shape) };
+            let schema = if *content_type == JSON { closed_schema(shape) } else { infer_schema(shape) };
             let content = json!({ "schema": schema, "example": example });
-            let is_needed = *shape != json!({ "*": null });
-            operation["requestBody"] = json!({ "required": is_needed, "content": { *content_type: content } });
+            let is_required = *shape != json!({ "*": null });
+            operation["requestBody"] = json!({ "required": is_required, "content": { *content_type: content } });
         }
         document["paths"][&self.path][self.method] = operation;
     }
 }
 
-fn answer(status: u16, content: &Map<String, Value>) -> (String, Value) {
-    let mut answer = json!({ "description": meaning(status) });
+fn response_entry(status: u16, content: &Map<String, Value>) -> (String, Value) {
+    let mut answer = json!({ "description": status_description(status) });
     if !content.is_empty() {
         answer["content"] = json!(content);
     }
     (status.to_string(), answer)
 }
 
-fn meaning(status: u16) -> &'static str {
+fn status_description(status: u16) -> &'static str {
     match status {
         200 => "Success.",
         201 => "Created.",
@@ -327,13 +329,13 @@ fn meaning(status: u16) -> &'static str {
     }
 }
 
-/// Who may call, in words.
-fn who(caller: AllowedCaller) -> &'static str {
+/// Describes the authentication that an operation requires.
+fn auth_description(caller: AllowedCaller) -> &'static str {
     match caller {
-        AllowedCaller::Anybody => "No authentication is required.",
+        AllowedCaller::Anonymous => "No authentication is required.",
         AllowedCaller::Client => "Requires client authentication. A public client sends only its `client_id`.",
         AllowedCaller::Token => "Requires a token.",
-        AllowedCaller::TokenOrAnybody => {
+        AllowedCaller::TokenOrAnonymous => {
             "Requires an access token with the scope `register_clients`, unless registration is open."
         }
         AllowedCaller::Session => "Requires a user session.",
@@ -344,10 +346,10 @@ fn who(caller: AllowedCaller) -> &'static str {
 /// The security requirements for a kind of caller. Their names refer to the document's `securitySchemes`.
 fn security(caller: AllowedCaller) -> Value {
     match caller {
-        AllowedCaller::Anybody => json!([]),
+        AllowedCaller::Anonymous => json!([]),
         AllowedCaller::Client => json!([{ "client": [] }, {}]),
         AllowedCaller::Token => json!([{ "token": [] }]),
-        AllowedCaller::TokenOrAnybody => json!([{ "token": [] }, {}]),
+        AllowedCaller::TokenOrAnonymous => json!([{ "token": [] }, {}]),
         AllowedCaller::Session => json!([{ "session": [] }]),
         AllowedCaller::Admin => json!([{ "session": [] }, { "api_token": [] }]),
     }

@@ -1,4 +1,4 @@
-//! The operations for monitoring, and those between nodes. Each of their routes has its line here.
+//! Describes the monitoring, well-known and peer operations. Each of their routes needs an entry here.
 
 use serde_json::json;
 use symbolon_api::readiness::Readiness;
@@ -9,25 +9,25 @@ use super::operation::{Operation, get, post};
 
 const FRAME: &str = crate::cluster::peer_http::FRAME_TYPE;
 
-/// Orchestrators, load balancers and monitoring.
+/// The operations for orchestrators, load balancers and monitoring systems.
 pub(super) fn monitoring() -> Vec<Operation> {
     let ready = response::<Readiness>();
     vec![
         get("/livez", "Liveness probe. Succeeds as long as the process is running.")
-            .gives(200, json!({ "alive": true })),
+            .responds(200, json!({ "alive": true })),
         get("/readyz", "Readiness probe. Returns whether this node can serve requests and, if not, why.")
-            .gives(200, ready.clone())
-            .gives(503, ready),
-        get("/metrics", "Returns metrics in the Prometheus text format.").gives_as(200, "text/plain", json!("")),
+            .responds(200, ready.clone())
+            .responds(503, ready),
+        get("/metrics", "Returns metrics in the Prometheus text format.").responds_as(200, "text/plain", json!("")),
         get(
             "/api/gossip/stats",
             "Returns data and gossip statistics for this node. Administrators receive additional detail.",
         )
-        .fails(&[503])
-        .gives(200, response::<Statistics>()),
+        .errors(&[503])
+        .responds(200, response::<Statistics>()),
         get("/api/openapi.json", "Returns the OpenAPI 3.1 description of this API.")
-            .gives(200, json!({ "openapi": "3.1.0", "*": null })),
-        get("/api/docs", "Returns the documentation of this API as an HTML page.").gives_as(
+            .responds(200, json!({ "openapi": "3.1.0", "*": null })),
+        get("/api/docs", "Returns the documentation of this API as an HTML page.").responds_as(
             200,
             "text/html",
             json!(""),
@@ -40,23 +40,24 @@ pub(super) fn monitoring() -> Vec<Operation> {
 pub(super) fn well_known() -> Vec<Operation> {
     let found = json!({ "subject": "", "links": [{ "rel": "", "href": "" }] });
     vec![
-        get("/.well-known/change-password", "Redirects to the page where users change their password.").says(&[303]),
+        get("/.well-known/change-password", "Redirects to the page where users change their password.")
+            .responds_empty(&[303]),
         get(
             "/ca.pem",
             "Returns the CA certificate that signed this server's certificate, for apps that need to trust it.",
         )
-        .fails(&[404])
-        .gives_as(200, "application/x-pem-file", json!("")),
+        .errors(&[404])
+        .responds_as(200, "application/x-pem-file", json!("")),
         get(
             "/.well-known/webfinger",
             "WebFinger endpoint. Identifies this server as the OpenID Connect issuer for an account (RFC 7033).",
         )
-        .asks(&[
+        .query(&[
             ("resource", "The account to look up.", json!("acct:eva@example.org")),
             ("rel?", "The link relation to return.", json!("http://openid.net/specs/connect/1.0/issuer")),
         ])
-        .fails(&[400])
-        .gives_as(200, "application/jrd+json", found),
+        .errors(&[400])
+        .responds_as(200, "application/jrd+json", found),
     ]
 }
 
@@ -65,23 +66,23 @@ pub(super) fn nodes() -> Vec<Operation> {
     let joining = json!({ "node": { "*": null }, "invitation": "", "by_invitation": "", "by_newcomer": "" });
     vec![
         post("/api/gossip/sync", "Exchanges encrypted replication messages with a peer.")
-            .takes(FRAME, json!(""), json!("@frame"))
-            .fails(&[400, 401, 403, 408, 409, 413, 415, 421, 426, 429, 503])
-            .gives_as(200, FRAME, json!("")),
+            .accepts(FRAME, json!(""), json!("@frame"))
+            .errors(&[400, 401, 403, 408, 409, 413, 415, 421, 426, 429, 503])
+            .responds_as(200, FRAME, json!("")),
         get("/api/gossip/wrapping-key", "Returns the wrapping keys to a peer.")
-            .fails(&[400, 401, 403, 409, 413, 421, 426, 429, 503])
-            .gives_as(200, FRAME, json!("")),
+            .errors(&[400, 401, 403, 409, 413, 421, 426, 429, 503])
+            .responds_as(200, FRAME, json!("")),
         post("/api/gossip/query", "Handles a member's encrypted query for data that is not replicated.")
-            .takes(FRAME, json!(""), json!("@frame"))
-            .fails(&[400, 401, 403, 404, 408, 409, 413, 415, 421, 426, 429, 503])
-            .gives_as(200, FRAME, json!("")),
+            .accepts(FRAME, json!(""), json!("@frame"))
+            .errors(&[400, 401, 403, 404, 408, 409, 413, 415, 421, 426, 429, 503])
+            .responds_as(200, FRAME, json!("")),
         post("/api/gossip/join", "Admits a node that presents an invitation, and returns the list of members.")
             .json(
                 joining,
                 json!({ "node": { "*": null }, "invitation": "…", "by_invitation": "…", "by_newcomer": "…" }),
             )
-            .fails(&[400, 429, 503])
-            .gives(200, json!({ "welcome": "", "signature": "" })),
+            .errors(&[400, 429, 503])
+            .responds(200, json!({ "welcome": "", "signature": "" })),
         post(
             "/api/gossip/register-kem",
             "Admits a node whose host presents a Kerberos ticket, and returns the list of members.",
@@ -90,15 +91,15 @@ pub(super) fn nodes() -> Vec<Operation> {
             json!({ "node_id": "", "by_newcomer": "", "*": null }),
             json!({ "node_id": "…", "kem_public_key_der": "…", "gossip_signing_pub_key_der": "…", "address": "…", "by_newcomer": "…" }),
         )
-        .fails(&[400, 401, 403, 404, 429, 503])
-        .gives(200, json!({ "welcome": "", "signature": "" })),
+        .errors(&[400, 401, 403, 404, 429, 503])
+        .responds(200, json!({ "welcome": "", "signature": "" })),
         post("/api/gossip/pod", "Issues an invitation to a Kubernetes pod that presents a service account token.")
             .json(json!({ "token": "" }), json!({ "token": "…" }))
-            .fails(&[400, 403, 404, 429, 503])
-            .gives(201, json!({ "invitation": "" })),
+            .errors(&[400, 403, 404, 429, 503])
+            .responds(201, json!({ "invitation": "" })),
         get("/api/gossip/kem-info", "Returns the public keys that peers use to communicate with this node.")
-            .fails(&[429])
-            .gives(200, key.clone())
-            .gives(404, key),
+            .errors(&[429])
+            .responds(200, key.clone())
+            .responds(404, key),
     ]
 }

@@ -1,12 +1,12 @@
-//! The OpenAPI document as a page. The page is made of the document alone, so it cannot say anything else.
+//! Renders the OpenAPI document as an HTML page. The document is the only input, so the two cannot disagree.
 
 use askama::Template;
 use axum::response::Response;
 use serde_json::{Map, Value};
 
-use super::super::pages::{Pages, Site};
+use super::super::pages::{PageContext, Site};
 use super::document;
-use crate::http::login::people::render;
+use crate::http::login::sign_in_pages::render;
 
 #[derive(Template)]
 #[template(path = "api.html")]
@@ -14,7 +14,7 @@ struct ApiPage {
     site: Site,
     sections: Vec<Section>,
     /// The schemas that operations refer to by name.
-    schemas: Vec<(String, Shape)>,
+    schemas: Vec<(String, SchemaDoc)>,
 }
 
 /// The section of the page with the operations for one kind of caller.
@@ -30,8 +30,8 @@ struct OperationDoc {
     about: String,
     who: String,
     parameters: Vec<FieldDoc>,
-    /// The content type of what is sent, and its shape.
-    takes: Vec<(String, Shape)>,
+    /// The content types of the request body, each with its schema.
+    takes: Vec<(String, SchemaDoc)>,
     answers: Vec<ResponseDoc>,
     curl: String,
 }
@@ -39,12 +39,12 @@ struct OperationDoc {
 struct ResponseDoc {
     status: String,
     about: String,
-    content: Vec<(String, Shape)>,
+    content: Vec<(String, SchemaDoc)>,
 }
 
-/// What a value consists of: named schemas, and fields of its own.
+/// A schema as the page shows it: references to named schemas, and inline fields.
 #[derive(Default)]
-struct Shape {
+struct SchemaDoc {
     names: Vec<String>,
     fields: Vec<FieldDoc>,
 }
@@ -56,23 +56,24 @@ struct FieldDoc {
     is_needed: bool,
 }
 
-pub(super) async fn show(app: Pages) -> Response {
+pub(super) async fn show(app: PageContext) -> Response {
     let document = document(&app);
     let sections = document["tags"].as_array().into_iter().flatten();
     let sections = sections.map(|tag| section(&document, &text(&tag["name"]), text(&tag["description"]))).collect();
     let schemas = members(&document["components"]["schemas"]);
-    let schemas = schemas.map(|(name, schema)| (name.clone(), shape(schema))).collect();
+    let schemas = schemas.map(|(name, schema)| (name.clone(), schema_doc(schema))).collect();
     render(&ApiPage { site: app.in_english().site(), sections, schemas })
 }
 
 fn section(document: &Value, name: &str, about: String) -> Section {
     let all = members(&document["paths"]).flat_map(|(path, methods)| members(methods).map(move |each| (path, each)));
     let own = all.filter(|(_, (_, operation))| operation["tags"][0] == name);
-    let operations = own.map(|(path, (method, operation))| entry(document, path, method, operation)).collect();
+    let operations =
+        own.map(|(path, (method, operation))| operation_doc(document, path, method, operation)).collect();
     Section { name: name.to_owned(), about, operations }
 }
 
-fn entry(document: &Value, path: &str, method: &str, operation: &Value) -> OperationDoc {
+fn operation_doc(document: &Value, path: &str, method: &str, operation: &Value) -> OperationDoc {
     let parameters = operation["parameters"].as_array().into_iter().flatten();
     let answers = members(&operation["responses"]).map(|(status, answer)| ResponseDoc {
         status: status.clone(),
@@ -96,33 +97,38 @@ fn entry(document: &Value, path: &str, method: &str, operation: &Value) -> Opera
     }
 }
 
-fn content(of: &Value) -> Vec<(String, Shape)> {
-    members(&of["content"]).map(|(content_type, content)| (content_type.clone(), shape(&content["schema"]))).collect()
+fn content(value: &Value) -> Vec<(String, SchemaDoc)> {
+    members(&value["content"])
+        .map(|(content_type, content)| (content_type.clone(), schema_doc(&content["schema"])))
+        .collect()
 }
 
-fn shape(schema: &Value) -> Shape {
-    if let Some(name) = name_of(schema) {
-        return Shape { names: vec![name.to_owned()], fields: Vec::new() };
+fn schema_doc(schema: &Value) -> SchemaDoc {
+    if let Some(name) = ref_name(schema) {
+        return SchemaDoc { names: vec![name.to_owned()], fields: Vec::new() };
     }
     let parts = [&schema["allOf"], &schema["anyOf"]].into_iter().filter_map(Value::as_array).flatten();
-    let mut whole = Shape::default();
-    for part in parts.map(shape) {
-        whole.names.extend(part.names);
-        whole.fields.extend(part.fields);
+    let mut merged = SchemaDoc::default();
+    for part in parts.map(schema_doc) {
+        merged.names.extend(part.names);
+        merged.fields.extend(part.fields);
     }
-    let is_needed = |name: &str| schema["required"].as_array().is_some_and(|names| names.iter().any(|of| of == name));
+    let is_needed =
+        |name: &str| schema["required"].as_array().is_some_and(|names| names.iter().any(|value| value == name));
     let own = members(&schema["properties"]);
-    whole.fields.extend(own.map(|(name, schema)| field(name, schema, text(&schema["description"]), is_needed(name))));
-    whole
+    merged
+        .fields
+        .extend(own.map(|(name, schema)| field(name, schema, text(&schema["description"]), is_needed(name))));
+    merged
 }
 
 fn field(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc {
-    FieldDoc { name: name.to_owned(), kind: kind(schema), about, is_needed }
+    FieldDoc { name: name.to_owned(), kind: describe_type(schema), about, is_needed }
 }
 
 /// Describes the type of a schema in a few words.
-fn kind(schema: &Value) -> String {
-    if let Some(name) = name_of(schema) {
+fn describe_type(schema: &Value) -> String {
+    if let Some(name) = ref_name(schema) {
         return name.to_owned();
     }
     let list = |values: &Value| values.as_array().map(|values| values.iter().map(text).collect::<Vec<_>>());
@@ -130,10 +136,10 @@ fn kind(schema: &Value) -> String {
         return values.join(", ");
     }
     if let Some(choices) = schema["anyOf"].as_array() {
-        return choices.iter().map(kind).collect::<Vec<_>>().join(" or ");
+        return choices.iter().map(describe_type).collect::<Vec<_>>().join(" or ");
     }
     match list(&schema["type"]).unwrap_or_else(|| vec![text(&schema["type"])]) {
-        types if types[0] == "array" => format!("list of {}", kind(&schema["items"])),
+        types if types[0] == "array" => format!("list of {}", describe_type(&schema["items"])),
         types if types[0] == "object" && schema["properties"].is_object() => {
             let names: Vec<&str> = members(&schema["properties"]).map(|(name, _)| name.as_str()).collect();
             format!("object with {}", names.join(", "))
@@ -142,7 +148,7 @@ fn kind(schema: &Value) -> String {
     }
 }
 
-fn name_of(schema: &Value) -> Option<&str> {
+fn ref_name(schema: &Value) -> Option<&str> {
     schema["$ref"].as_str()?.rsplit('/').next()
 }
 
@@ -150,15 +156,15 @@ fn name_of(schema: &Value) -> Option<&str> {
 fn curl(document: &Value, path: &str, method: &str, operation: &Value) -> String {
     let variable = |name: &str| format!("${}", name.to_uppercase());
     let (mut address, mut line) = (format!("{}{path}", text(&document["servers"][0]["url"])), "curl".to_owned());
-    let mut between = '?';
+    let mut separator = '?';
     for parameter in operation["parameters"].as_array().into_iter().flatten().filter(|each| each["required"] == true)
     {
         let name = text(&parameter["name"]);
         if parameter["in"] == "path" {
             address = address.replace(&format!("{{{name}}}"), &variable(&name));
         } else {
-            address = format!("{address}{between}{name}={}", variable(&name));
-            between = '&';
+            address = format!("{address}{separator}{name}={}", variable(&name));
+            separator = '&';
         }
     }
     let takes = members(&operation["requestBody"]["content"]).next();
@@ -173,13 +179,13 @@ fn curl(document: &Value, path: &str, method: &str, operation: &Value) -> String
         _ => "",
     };
     if let Some((content_type, content)) = takes {
-        line += &sent(content_type, &content["example"]);
+        line += &curl_body_args(content_type, &content["example"]);
     }
     let quote = if address.contains('$') { "\"" } else { "" };
     format!("{line} {quote}{address}{quote}")
 }
 
-fn sent(content_type: &str, example: &Value) -> String {
+fn curl_body_args(content_type: &str, example: &Value) -> String {
     let quoted = |text: String| format!("'{}'", text.replace('\'', r"'\''"));
     match example {
         Value::Object(_) if content_type == "application/json" => format!(" --json {}", quoted(example.to_string())),

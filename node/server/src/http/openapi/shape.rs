@@ -9,20 +9,20 @@ use symbolon_api::plain::PlainEntry;
 use symbolon_api::receipt::Receipt;
 use symbolon_api::users::{UserBody, UserResponse};
 use symbolon_core::oauth::{ActiveToken, TokenReply};
-use symbolon_core::state::{AppRule, Client, Group, Kind, Profile, schema_of};
+use symbolon_core::state::{AppRule, Client, CollectionInfo, Group, Profile, schema_of};
 
 use super::derived::{request, response};
 
-/// The schema of values like this example. A name that ends in `?` may be missing, and `*` stands for any other name. A [`schema`]
-/// within counts as it is. An empty list is a list of anything, and `null` is anything.
-pub(super) fn like(example: &Value) -> Value {
+/// Infers a JSON Schema from an example. A name that ends in `?` is optional, and `*` stands for any other name. An
+/// embedded [`schema`] is used unchanged. An empty list allows any items, and `null` allows any value.
+pub(super) fn infer_schema(example: &Value) -> Value {
     match example {
         Value::Null => json!({}),
         Value::Bool(_) => json!({ "type": "boolean" }),
         Value::Number(number) if number.is_f64() => json!({ "type": "number" }),
         Value::Number(_) => json!({ "type": "integer" }),
         Value::String(_) => json!({ "type": "string" }),
-        Value::Array(items) => json!({ "type": "array", "items": items.first().map_or(json!({}), like) }),
+        Value::Array(items) => json!({ "type": "array", "items": items.first().map_or(json!({}), infer_schema) }),
         Value::Object(members) => members.get("$schema").cloned().unwrap_or_else(|| object(members)),
     }
 }
@@ -30,14 +30,14 @@ pub(super) fn like(example: &Value) -> Value {
 fn object(members: &Map<String, Value>) -> Value {
     let named = members.iter().filter(|(name, _)| *name != "*");
     let properties: Map<String, Value> =
-        named.clone().map(|(name, value)| (name.trim_end_matches('?').to_owned(), like(value))).collect();
+        named.clone().map(|(name, value)| (name.trim_end_matches('?').to_owned(), infer_schema(value))).collect();
     let required: Vec<&String> = named.map(|(name, _)| name).filter(|name| !name.ends_with('?')).collect();
     let mut schema = json!({ "type": "object", "properties": properties });
     if !required.is_empty() {
         schema["required"] = json!(required);
     }
     if let Some(any) = members.get("*") {
-        schema["additionalProperties"] = like(any);
+        schema["additionalProperties"] = infer_schema(any);
     }
     schema
 }
@@ -47,34 +47,34 @@ pub(super) fn schema(schema: Value) -> Value {
     json!({ "$schema": schema })
 }
 
-/// A value of a named schema, see [`named`].
-pub(in crate::http) fn a(name: &str) -> Value {
+/// A reference to one of the [`named_schemas`].
+pub(in crate::http) fn schema_ref(name: &str) -> Value {
     schema(json!({ "$ref": format!("#/components/schemas/{name}") }))
 }
 
 /// An object with the fields of all the examples.
-pub(in crate::http) fn all(examples: &[Value]) -> Value {
-    schema(json!({ "allOf": examples.iter().map(like).collect::<Vec<_>>() }))
+pub(in crate::http) fn all_of(examples: &[Value]) -> Value {
+    schema(json!({ "allOf": examples.iter().map(infer_schema).collect::<Vec<_>>() }))
 }
 
 /// A value like the example, or `null`.
-pub(super) fn maybe(example: &Value) -> Value {
-    schema(json!({ "anyOf": [like(example), { "type": "null" }] }))
+pub(super) fn nullable(example: &Value) -> Value {
+    schema(json!({ "anyOf": [infer_schema(example), { "type": "null" }] }))
 }
 
-/// A whole number within these bounds, both included.
-pub(in crate::http) fn whole(least: i64, most: u64) -> Value {
-    schema(json!({ "type": "integer", "minimum": least, "maximum": most }))
+/// An integer within these inclusive bounds.
+pub(in crate::http) fn integer_in(min: i64, max: u64) -> Value {
+    schema(json!({ "type": "integer", "minimum": min, "maximum": max }))
 }
 
-/// A text that a regular expression describes.
-pub(super) fn text(pattern: &str) -> Value {
+/// A string that matches a regular expression.
+pub(super) fn string_matching(pattern: &str) -> Value {
     schema(json!({ "type": "string", "pattern": pattern }))
 }
 
 /// The schema of objects like the example, without additional fields, which the JSON parsers refuse.
-pub(super) fn closed(example: &Value) -> Value {
-    let mut schema = like(example);
+pub(super) fn closed_schema(example: &Value) -> Value {
+    let mut schema = infer_schema(example);
     if schema.get("properties").is_some() && schema.get("additionalProperties").is_none() {
         schema["additionalProperties"] = json!(false);
     }
@@ -85,8 +85,9 @@ pub(super) fn one_of<'a>(texts: impl IntoIterator<Item = &'a str>) -> Value {
     schema(json!({ "type": "string", "enum": texts.into_iter().collect::<Vec<_>>() }))
 }
 
-/// The schema of a request with the fields of a type, and those of `more`. `null` takes a field away.
-fn sent(mut schema: Value, more: &Value) -> Value {
+/// The schema of a request with the fields of a type and those of `more`. The type's fields accept `null`, which
+/// removes the value.
+fn request_schema(mut schema: Value, more: &Value) -> Value {
     for property in schema["properties"].as_object_mut().into_iter().flat_map(Map::values_mut) {
         if property["type"].is_string() {
             property["type"] = json!([property["type"], "null"]);
@@ -102,12 +103,12 @@ fn sent(mut schema: Value, more: &Value) -> Value {
             entry.entry("type").and_modify(|kind| *kind = json!([kind, "null"]));
         }
     }
-    joined(schema, more)
+    merge_fields(schema, more)
 }
 
 /// Adds the other fields of a response to the schema of an update, which may repeat their current values.
 fn with_read_only(mut update: Value, response: &Value) -> Value {
-    for (name, property) in like(response)["properties"].as_object().into_iter().flatten() {
+    for (name, property) in infer_schema(response)["properties"].as_object().into_iter().flatten() {
         if update["properties"].get(name).is_none() {
             update["properties"][name] = property.clone();
             update["properties"][name]["readOnly"] = json!(true);
@@ -116,17 +117,17 @@ fn with_read_only(mut update: Value, response: &Value) -> Value {
     update
 }
 
-/// The schema of an answer with the fields of a type, and those of `more`. Further fields may come along.
-fn told(schema: Value, more: &Value) -> Value {
-    let mut schema = joined(schema, more);
+/// The schema of a response with the fields of a type and those of `more`. Additional fields are allowed.
+fn response_schema(schema: Value, more: &Value) -> Value {
+    let mut schema = merge_fields(schema, more);
     if let Some(members) = schema.as_object_mut() {
         members.remove("additionalProperties");
     }
     schema
 }
 
-fn joined(mut schema: Value, more: &Value) -> Value {
-    let more = like(more);
+fn merge_fields(mut schema: Value, more: &Value) -> Value {
+    let more = infer_schema(more);
     if let (Some(properties), Value::Object(added)) = (schema["properties"].as_object_mut(), &more["properties"]) {
         properties.extend(added.clone());
     }
@@ -147,44 +148,52 @@ pub(crate) fn client_schema() -> Value {
 }
 
 /// The schemas that operations refer to by name.
-pub(super) fn named() -> Value {
-    let mut new_user = like(&request::<UserBody>());
-    let user_update = sent(schema_of::<Profile>(), &schema(new_user.clone()));
+pub(super) fn named_schemas() -> Value {
+    let mut new_user = infer_schema(&request::<UserBody>());
+    let user_update = request_schema(schema_of::<Profile>(), &schema(new_user.clone()));
     new_user["required"] = json!(["username"]);
-    let client_update =
-        sent(client_schema(), &json!({ "client_secret?": maybe(&json!("")), "saml_metadata?": maybe(&json!("")) }));
-    let group_update = with_read_only(sent(schema_of::<Group>(), &json!({})), &json!({ "members": [""] }));
+    let client_update = request_schema(
+        client_schema(),
+        &json!({ "client_secret?": nullable(&json!("")), "saml_metadata?": nullable(&json!("")) }),
+    );
+    let group_update = with_read_only(request_schema(schema_of::<Group>(), &json!({})), &json!({ "members": [""] }));
     let schemas = json!({
-        "Error": like(&response::<ErrorBody>()),
-        "OAuthError": like(&json!({ "error": "invalid_grant", "error_description": "the authorization code has expired" })),
-        "Receipt": like(&response::<Receipt>()),
-        "Token": told(schema_of::<TokenReply>(), &json!({ "access_token": "", "token_type": "", "expires_in": 300 })),
-        "Introspection": { "anyOf": [schema_of::<ActiveToken>(), like(&json!({ "active": false, "*": null }))] },
-        "KeySet": like(&json!({ "keys": [{ "kty": "EC", "kid": "a name", "alg": "ES256", "use": "sig", "*": null }] })),
+        "Error": infer_schema(&response::<ErrorBody>()),
+        "OAuthError": infer_schema(&json!({ "error": "invalid_grant", "error_description": "the authorization code has expired" })),
+        "Receipt": infer_schema(&response::<Receipt>()),
+        "Token": response_schema(schema_of::<TokenReply>(), &json!({ "access_token": "", "token_type": "", "expires_in": 300 })),
+        "Introspection": { "anyOf": [schema_of::<ActiveToken>(), infer_schema(&json!({ "active": false, "*": null }))] },
+        "KeySet": infer_schema(&json!({ "keys": [{ "kty": "EC", "kid": "a name", "alg": "ES256", "use": "sig", "*": null }] })),
         "ClientProfile": with_read_only(client_update, &response::<ClientResponse>()),
-        "NewClient": sent(client_schema(), &json!({ "client_id?": maybe(&json!("")), "client_secret?": maybe(&json!("")), "saml_metadata?": maybe(&json!("")) })),
-        "Client": told(client_schema(), &response::<ClientResponse>()),
-        "NewUser": sent(schema_of::<Profile>(), &schema(new_user)),
+        "NewClient": request_schema(client_schema(), &json!({ "client_id?": nullable(&json!("")), "client_secret?": nullable(&json!("")), "saml_metadata?": nullable(&json!("")) })),
+        "Client": response_schema(client_schema(), &response::<ClientResponse>()),
+        "NewUser": request_schema(schema_of::<Profile>(), &schema(new_user)),
         "UserProfile": with_read_only(user_update, &response::<UserResponse>()),
-        "User": told(schema_of::<Profile>(), &response::<UserResponse>()),
+        "User": response_schema(schema_of::<Profile>(), &response::<UserResponse>()),
         "GroupProfile": with_read_only(group_update, &response::<GroupResponse>()),
-        "Group": told(schema_of::<Group>(), &response::<GroupResponse>()),
+        "Group": response_schema(schema_of::<Group>(), &response::<GroupResponse>()),
     });
-    let plain = Kind::plain().flat_map(|(_, plain)| {
-        let (sent, told) = (sent((plain.schema)(), &json!({})), told((plain.schema)(), &response::<PlainEntry>()));
-        [(sent_name(plain.noun), with_read_only(sent, &response::<PlainEntry>())), (told_name(plain.noun), told)]
+    let plain = CollectionInfo::plain().flat_map(|(_, plain)| {
+        let (sent, told) = (
+            request_schema((plain.schema)(), &json!({})),
+            response_schema((plain.schema)(), &response::<PlainEntry>()),
+        );
+        [
+            (request_schema_name(plain.noun), with_read_only(sent, &response::<PlainEntry>())),
+            (response_schema_name(plain.noun), told),
+        ]
     });
     let Value::Object(schemas) = schemas else { return Value::Null };
     schemas.into_iter().chain(plain).collect::<Map<_, _>>().into()
 }
 
-/// The name of the schema for requests about a plain collection.
-pub(in crate::http) fn sent_name(noun: &str) -> String {
-    format!("{}Profile", told_name(noun))
+/// The name of a CRUD collection's request schema.
+pub(in crate::http) fn request_schema_name(noun: &str) -> String {
+    format!("{}Profile", response_schema_name(noun))
 }
 
-/// The name of the schema for answers about a plain collection: `exchange-rule` is `ExchangeRule`.
-pub(in crate::http) fn told_name(noun: &str) -> String {
+/// The name of a CRUD collection's response schema: `exchange-rule` becomes `ExchangeRule`.
+pub(in crate::http) fn response_schema_name(noun: &str) -> String {
     let words = noun.split(['-', '_', ' ']);
     words
         .map(|word| word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1)).collect::<String>())

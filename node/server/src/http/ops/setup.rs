@@ -1,5 +1,5 @@
-//! The page of a server that is not set up yet: one form, for people who have the link to it. All other requests are told that there is nothing here
-//! yet.
+//! Serves a node that is not set up yet. The setup link opens a single form; requests for other pages and endpoints
+//! get status 503.
 
 use std::sync::Arc;
 
@@ -20,24 +20,24 @@ use zeroize::Zeroizing;
 use crate::config::acme::{self, ChallengeKind};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::login::new_password::easy_to_guess;
-use crate::http::login::people::{again, asset, go, render, tell};
 use crate::http::login::sign_in::AFTER_SETUP;
+use crate::http::login::sign_in_pages::{asset, message_page, reject_form, render, see_other};
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::{error, read};
-use crate::http::pages::{Pages, Site};
-use crate::http::{ApiError, date, names_one_host, unless_it_panics};
-use crate::i18n::{Texts, Words};
+use crate::http::pages::{PageContext, Site};
+use crate::http::{ApiError, catch_panic, date, names_one_host};
+use crate::i18n::{SafeHtml, Texts};
 use crate::net::server;
 use crate::net::urls::{origin_of, with_default_scheme};
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 use crate::setup::first_start::{SetupError, SetupForm, SetupState, link};
 
-/// What this server is called where its operator gave no name.
-const NAME: &str = "Symbolon";
-/// The name that most administrators take.
-const ADMINISTRATOR: &str = "admin";
-/// The error for programs, which get no page.
-const NOT_YET: &str = "this server is not set up yet: open the setup link that it printed at startup, or run \
+/// The site name if the operator configured none.
+const DEFAULT_SITE_NAME: &str = "Symbolon";
+/// The username that the form suggests for the first administrator.
+const DEFAULT_ADMIN_NAME: &str = "admin";
+/// The error message for clients other than browsers.
+const NOT_SET_UP_MESSAGE: &str = "this server is not set up yet: open the setup link that it printed at startup, or run \
      `symbolon setup` to get the link";
 
 #[derive(Template)]
@@ -51,7 +51,7 @@ struct SetupPage<'a> {
     name: &'a str,
     min_password_chars: usize,
     acme: Option<AcmeOffer<'a>>,
-    problem: Option<Words<'a>>,
+    problem: Option<SafeHtml<'a>>,
 }
 
 /// The checkbox that enables ACME.
@@ -65,23 +65,23 @@ struct AcmeOffer<'a> {
     is_checked: bool,
 }
 
-/// Answers for a server that is not set up yet.
+/// Handles the requests to a server that is not set up yet.
 pub struct SetupResponder {
     router: Router,
-    desk: Arc<SetupState>,
+    state: Arc<SetupState>,
 }
 
 impl SetupResponder {
-    pub fn new(desk: Arc<SetupState>) -> SetupResponder {
-        let page = Router::new().route(link::PATH, get(show).post(fill_in)).route("/ui/assets/{name}", get(asset));
-        let router = page.merge(for_health_checks()).fallback(nothing).with_state(desk.clone());
-        SetupResponder { router, desk }
+    pub fn new(state: Arc<SetupState>) -> SetupResponder {
+        let page = Router::new().route(link::PATH, get(show).post(submit)).route("/ui/assets/{name}", get(asset));
+        let router = page.merge(for_health_checks()).fallback(not_set_up).with_state(state.clone());
+        SetupResponder { router, state }
     }
 
-    /// The answers on a port for monitoring: `/livez` and `/readyz`. That port does not serve the setup page, which
-    /// requires TLS.
-    pub fn for_health_checks(desk: Arc<SetupState>) -> SetupResponder {
-        SetupResponder { router: for_health_checks().fallback(nothing).with_state(desk.clone()), desk }
+    /// A responder for the monitoring port, which serves only `/livez` and `/readyz`. The setup page requires TLS and
+    /// is not served there.
+    pub fn for_health_checks(state: Arc<SetupState>) -> SetupResponder {
+        SetupResponder { router: for_health_checks().fallback(not_set_up).with_state(state.clone()), state }
     }
 }
 
@@ -90,49 +90,49 @@ fn for_health_checks() -> Router<Arc<SetupState>> {
 }
 
 impl server::Respond for SetupResponder {
-    fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> Pending<Response<Body>> {
+    fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> BoxFuture<Response<Body>> {
         Box::pin(async move {
             let mut response = match names_one_host(&request) {
-                true => unless_it_panics(server::route(self.router.clone(), request)).await,
+                true => catch_panic(server::route(self.router.clone(), request)).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
             };
-            response.headers_mut().insert(DATE, date(self.desk.now()));
+            response.headers_mut().insert(DATE, date(self.state.now()));
             response
         })
     }
 }
 
-/// The answer to the setup link once the server is set up: people keep the link, and a second browser may have had the
-/// page open.
-pub(in crate::http) async fn done(app: Pages) -> Response {
+/// Handles the setup link after setup has finished. The user may have kept the link, or have the page open in a
+/// second browser.
+pub(in crate::http) async fn already_set_up(app: PageContext) -> Response {
     let (site, text) = (app.site(), &app.text.setup);
     let account = site.at("/ui/account");
-    tell(site, StatusCode::GONE, (text.done(), text.done_lead(account)))
+    message_page(site, StatusCode::GONE, (text.done(), text.done_lead(account)))
 }
 
 /// A request, and the texts in the language of its sender.
 struct SetupRequest<'a> {
-    desk: &'a SetupState,
+    state: &'a SetupState,
     headers: &'a HeaderMap,
     text: Arc<Texts>,
     path: &'a str,
 }
 
 impl<'a> SetupRequest<'a> {
-    fn of(desk: &'a SetupState, headers: &'a HeaderMap, address: &'a Uri) -> SetupRequest<'a> {
+    fn new(state: &'a SetupState, headers: &'a HeaderMap, address: &'a Uri) -> SetupRequest<'a> {
         let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        SetupRequest { desk, headers, text: desk.languages.choose("", accepted), path: address.path() }
+        SetupRequest { state, headers, text: state.languages.choose("", accepted), path: address.path() }
     }
 
     fn site(&self) -> Site {
-        // A proxy may have taken a path away, so all addresses are relative to that of the page.
+        // A proxy may have stripped a path prefix, so all URLs are relative to the page.
         let root = match self.path.matches('/').count() {
             0 | 1 => ".".to_owned(),
             depth => vec![".."; depth - 1].join("/"),
         };
-        let name = Some(self.desk.name()).filter(|name| !name.is_empty()).unwrap_or(NAME).to_owned();
+        let name = Some(self.state.name()).filter(|name| !name.is_empty()).unwrap_or(DEFAULT_SITE_NAME).to_owned();
         let (text, host) = (self.text.clone(), name.clone());
         Site {
             text,
@@ -143,21 +143,21 @@ impl<'a> SetupRequest<'a> {
             has_accent: false,
             root,
             has_passkeys: false,
-            help: Words::of(""),
+            help: SafeHtml::escape(""),
             names: Default::default(),
         }
     }
 
-    /// The address that the browser used, as far as the headers tell. People see it, and can change it.
+    /// The origin that the browser used, according to the request headers. It only prefills a form field.
     fn address(&self) -> String {
         let header = |name: &str| self.headers.get(name).and_then(|value| value.to_str().ok());
         // Each proxy on the way may have added a value of its own. The first value is that of the proxy that the browser reached.
-        let told = |name: &str| header(name).and_then(|value| value.split(',').next()).map(str::trim);
-        let scheme = match (self.desk.speaks_tls(), told("x-forwarded-proto")) {
+        let forwarded = |name: &str| header(name).and_then(|value| value.split(',').next()).map(str::trim);
+        let scheme = match (self.state.uses_tls(), forwarded("x-forwarded-proto")) {
             (_, Some("https")) | (true, _) => "https",
             (false, _) => "http",
         };
-        let host = told("x-forwarded-host").or(header(HOST.as_str())).unwrap_or_default();
+        let host = forwarded("x-forwarded-host").or(header(HOST.as_str())).unwrap_or_default();
         origin_of(&format!("{scheme}://{host}"))
     }
 
@@ -166,11 +166,11 @@ impl<'a> SetupRequest<'a> {
         token: &'b str,
         address: &'b str,
         name: &'b str,
-        problem: Option<Words<'b>>,
+        problem: Option<SafeHtml<'b>>,
     ) -> SetupPage<'b> {
-        let chosen = self.desk.chosen_address();
-        let host = acme::host(&with_default_scheme(chosen.unwrap_or(address).trim()));
-        let acme = self.desk.acme_offer().map(|settings| AcmeOffer {
+        let configured = self.state.chosen_address();
+        let host = acme::host(&with_default_scheme(configured.unwrap_or(address).trim()));
+        let acme = self.state.acme_offer().map(|settings| AcmeOffer {
             ca: settings.ca_name(),
             terms_url: settings.terms_url(),
             port: match settings.challenge {
@@ -185,100 +185,103 @@ impl<'a> SetupRequest<'a> {
             site: self.site(),
             acme,
             token,
-            address: chosen.unwrap_or(address),
-            is_chosen: chosen.is_some(),
+            address: configured.unwrap_or(address),
+            is_chosen: configured.is_some(),
             name,
             min_password_chars: MIN_PASSWORD_CHARS,
             problem,
         }
     }
 
-    fn is_over(&self) -> Response {
+    fn invalid_link_page(&self) -> Response {
         let text = &self.text.setup;
-        tell(self.site(), StatusCode::FORBIDDEN, (text.over(), text.over_lead()))
+        message_page(self.site(), StatusCode::FORBIDDEN, (text.over(), text.over_lead()))
     }
 }
 
-/// What stands behind `token=`.
-fn token_in(address: &Uri) -> &str {
+/// The value of the `token` query parameter, or an empty string.
+fn query_token(address: &Uri) -> &str {
     let query = address.query().unwrap_or_default();
     query.split('&').find_map(|pair| pair.strip_prefix("token=")).unwrap_or_default()
 }
 
-async fn show(State(desk): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
-    let (caller, token) = (SetupRequest::of(&desk, &headers, &address), token_in(&address));
-    match desk.admits(token) {
-        true => render(&caller.page(token, &caller.address(), ADMINISTRATOR, None)),
-        false => caller.is_over(),
+async fn show(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+    let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
+    match state.is_valid_token(token) {
+        true => render(&caller.page(token, &caller.address(), DEFAULT_ADMIN_NAME, None)),
+        false => caller.invalid_link_page(),
     }
 }
 
-async fn fill_in(
-    State(desk): State<Arc<SetupState>>,
+async fn submit(
+    State(state): State<Arc<SetupState>>,
     ConnectInfo(peer): ConnectInfo<std::net::SocketAddr>,
     headers: HeaderMap,
     address: Uri,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (caller, token) = (SetupRequest::of(&desk, &headers, &address), token_in(&address));
-    if !desk.admits(token) {
-        return Ok(caller.is_over());
+    let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
+    if !state.is_valid_token(token) {
+        return Ok(caller.invalid_link_page());
     }
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
     let (issuer, name) = (field("address"), field("name"));
     let text = &caller.text.setup;
     let uses_acme = form.get("acme").is_some();
-    let asked_anew = |problem: Words<'_>| {
+    let show_error = |problem: SafeHtml<'_>| {
         let mut page = caller.page(token, issuer, name, Some(problem));
         page.acme.iter_mut().for_each(|offer| offer.is_checked = uses_acme && offer.is_shown);
-        Ok(again(&page))
+        Ok(reject_form(&page))
     };
     let password = Zeroizing::new(field("password").to_owned());
-    // Browsers without scripts ask for the password twice. In all others people can make it visible.
+    // Without JavaScript, the form asks for the password twice. With it, the user can reveal the password instead.
     if form.get("again").is_some_and(|again| again != *password) {
-        return asked_anew(text.differ());
+        return show_error(text.differ());
     }
     let answers = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password, uses_acme };
-    match desk.make(answers).await {
+    match state.create_node(answers).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "setup form submitted and node created");
             // The new node answers only on new connections, so this connection is closed.
-            let mut response = go(&format!("sign-in?{AFTER_SETUP}"));
+            let mut response = see_other(&format!("sign-in?{AFTER_SETUP}"));
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             Ok(response)
         }
-        Err(SetupError::Address) => asked_anew(text.wrong_address()),
-        Err(SetupError::Insecure) => asked_anew(text.insecure()),
-        Err(SetupError::Acme) => asked_anew(text.acme_unavailable()),
-        Err(SetupError::Name(reason)) => asked_anew(text.wrong_name(&*caller.text.say(&reason))),
+        Err(SetupError::InvalidAddress) => show_error(text.wrong_address()),
+        Err(SetupError::Insecure) => show_error(text.insecure()),
+        Err(SetupError::Acme) => show_error(text.acme_unavailable()),
+        Err(SetupError::Name(reason)) => show_error(text.wrong_name(&*caller.text.say(&reason))),
         Err(SetupError::Password(weakness)) => {
             let limits = || text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES);
-            asked_anew(weakness.and_then(|weakness| easy_to_guess(&caller.text, weakness)).unwrap_or_else(limits))
+            show_error(weakness.and_then(|weakness| easy_to_guess(&caller.text, weakness)).unwrap_or_else(limits))
         }
-        Err(SetupError::Late) => Ok(tell(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in")))),
+        Err(SetupError::AlreadySetUp) => {
+            Ok(message_page(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in"))))
+        }
         Err(SetupError::Failed(problem)) => {
             tracing::error!(problem, "could not create the node");
-            asked_anew(text.failed(&*caller.text.say(&problem)))
+            show_error(text.failed(&*caller.text.say(&problem)))
         }
     }
 }
 
 async fn ready() -> Response {
-    let reasons = vec![Condition { name: "not_set_up".to_owned(), detail: NOT_YET.to_owned() }];
+    let reasons = vec![Condition { name: "not_set_up".to_owned(), detail: NOT_SET_UP_MESSAGE.to_owned() }];
     let body = Readiness { ready: false, reasons, alarms: Vec::new(), version: env!("CARGO_PKG_VERSION").to_owned() };
     (StatusCode::SERVICE_UNAVAILABLE, to_json(body)).into_response()
 }
 
-/// All other paths. The status 503 lets a load balancer go on to another node.
-async fn nothing(State(desk): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
-    let refusal = ApiError::new(503, "not_set_up", NOT_YET).retry().into_response();
-    if !error::is_for_people(&headers) {
+/// Handles all other paths. Status 503 lets a load balancer try another node.
+async fn not_set_up(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+    let refusal = ApiError::new(503, "not_set_up", NOT_SET_UP_MESSAGE).retry().into_response();
+    if !error::accepts_html(&headers) {
         return refusal;
     }
-    let caller = SetupRequest::of(&desk, &headers, &address);
+    let caller = SetupRequest::new(&state, &headers, &address);
     let text = &caller.text.setup;
-    let mut page = tell(caller.site(), StatusCode::SERVICE_UNAVAILABLE, (text.not_yet(), text.not_yet_lead()));
+    let mut page =
+        message_page(caller.site(), StatusCode::SERVICE_UNAVAILABLE, (text.not_yet(), text.not_yet_lead()));
     if let Some(seconds) = refusal.headers().get(RETRY_AFTER) {
         page.headers_mut().insert(RETRY_AFTER, seconds.clone());
     }

@@ -9,7 +9,7 @@ use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONT
 use symbolon_core::oauth;
 use symbolon_core::state::{AppLogo, Client, View};
 
-use crate::http::middleware::read::Named;
+use crate::http::middleware::read::PathParams;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 use crate::net::urls::path_prefix;
@@ -18,11 +18,13 @@ use crate::net::urls::path_prefix;
 const BUNDLED: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/logos.rs"));
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/assets/apps/{id}", get(uploaded)).route("/ui/assets/recipes/{name}", get(bundled))
+    Routes::new()
+        .route("/ui/assets/apps/{id}", get(serve_uploaded))
+        .route("/ui/assets/recipes/{name}", get(serve_bundled))
 }
 
 /// The URL of a recipe's bundled logo.
-pub(in crate::http) fn of_recipe(root: &str, name: &str) -> Option<String> {
+pub(in crate::http) fn recipe_url(root: &str, name: &str) -> Option<String> {
     BUNDLED.iter().any(|(known, _)| *known == name).then(|| format!("{root}/ui/assets/recipes/{name}"))
 }
 
@@ -34,12 +36,12 @@ pub(in crate::http) fn url(view: &View, id: &str, external: Option<&str>) -> Opt
         let segment: String = url::form_urlencoded::byte_serialize(id.as_bytes()).collect();
         return Some(format!("{root}/ui/assets/apps/{}?{}", segment.replace('+', "%20"), version(logo)));
     }
-    let of_recipe = || of_recipe(&root, view.get::<Client>(id)?.recipe.as_ref()?.get("recipe")?);
+    let of_recipe = || recipe_url(&root, view.get::<Client>(id)?.recipe.as_ref()?.get("recipe")?);
     external.map(str::to_owned).or_else(of_recipe)
 }
 
 /// The URL of the logo on the pages of an authorization request.
-pub(in crate::http) fn of_request(view: &View, app: &oauth::App) -> Option<String> {
+pub(in crate::http) fn request_url(view: &View, app: &oauth::App) -> Option<String> {
     url(view, &app.id, app.logo_uri.as_deref())
 }
 
@@ -47,9 +49,9 @@ fn version(logo: &AppLogo) -> String {
     format!("v={:016x}", logo.version)
 }
 
-async fn uploaded(
+async fn serve_uploaded(
     State(app): State<Arc<App>>,
-    Named(id): Named,
+    PathParams(id): PathParams,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     let view = app.handle.view();
@@ -59,7 +61,7 @@ async fn uploaded(
     Ok(image(&logo.media_type, logo.image.clone().into(), caching))
 }
 
-async fn bundled(Named(name): Named) -> Result<Response, ApiError> {
+async fn serve_bundled(PathParams(name): PathParams) -> Result<Response, ApiError> {
     let (_, svg) = BUNDLED.iter().find(|(known, _)| *known == name).ok_or_else(missing)?;
     Ok(image("image/svg+xml", Bytes::from_static(svg.as_bytes()), "public, max-age=86400"))
 }

@@ -1,4 +1,5 @@
-//! The operator's logo and colour, as files of this origin: pages have no inline styles, and load nothing from elsewhere but the logos of apps.
+//! Serves the operator's logo and accent colour as same-origin files. Pages have no inline styles, and load nothing
+//! from other origins except app logos.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::http::{ApiError, App};
 use crate::setup::branding::{Branding, Logo};
 
 /// The cache time is short, so that an operator who changes the logo sees it soon.
-const CACHED: &str = "public, max-age=300";
+const CACHE_POLICY: &str = "public, max-age=300";
 
 /// How page headers show the site's logos.
 #[derive(Default)]
@@ -57,23 +58,23 @@ async fn dark_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response 
 }
 
 fn image(app: &App, request: &HeaderMap, logo: Option<&Logo>) -> Response {
-    let Some(logo) = logo else { return none() };
+    let Some(logo) = logo else { return not_configured() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
     let policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox";
     let headers =
         [(CONTENT_TYPE, logo.content_type), (CONTENT_SECURITY_POLICY, policy), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
-    (headers, cached(app, request, logo.bytes.clone())).into_response()
+    (headers, with_cache_headers(app, request, logo.bytes.clone())).into_response()
 }
 
 async fn accent(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
-    let Some(accent) = app.branding().accent else { return none() };
-    ([(CONTENT_TYPE, "text/css")], cached(&app, &request, accent.style().into())).into_response()
+    let Some(accent) = app.branding().accent else { return not_configured() };
+    ([(CONTENT_TYPE, "text/css")], with_cache_headers(&app, &request, accent.style().into())).into_response()
 }
 
 /// Browsers revalidate the files of the cluster's settings, so that an administrator sees a change on the next page.
-fn cached(app: &App, request: &HeaderMap, content: Bytes) -> Response {
+fn with_cache_headers(app: &App, request: &HeaderMap, content: Bytes) -> Response {
     if app.handle.view().is_overridden(&SectionName::Pages) {
-        return ([(CACHE_CONTROL, CACHED)], content).into_response();
+        return ([(CACHE_CONTROL, CACHE_POLICY)], content).into_response();
     }
     let tag = format!("\"{}\"", URL_SAFE_NO_PAD.encode(&Sha256::digest(&content)[..12]));
     let headers = [(CACHE_CONTROL, "no-cache"), (ETAG, tag.as_str())];
@@ -83,6 +84,6 @@ fn cached(app: &App, request: &HeaderMap, content: Bytes) -> Response {
     }
 }
 
-fn none() -> Response {
+fn not_configured() -> Response {
     ApiError::new(404, "not_found", "this branding file is not configured").into_response()
 }

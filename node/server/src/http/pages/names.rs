@@ -8,11 +8,11 @@ use crate::http::App;
 
 /// Looks up names in one view. The setup page has no view, and shows keys.
 #[derive(Default)]
-pub(in crate::http) struct Names(Option<Arc<View>>);
+pub(in crate::http) struct NameLookup(Option<Arc<View>>);
 
-impl Names {
-    pub(in crate::http) fn of(app: &App) -> Names {
-        Names(Some(Arc::clone(&app.handle.view())))
+impl NameLookup {
+    pub(in crate::http) fn of(app: &App) -> NameLookup {
+        NameLookup(Some(Arc::clone(&app.handle.view())))
     }
 
     pub(in crate::http) fn user(&self, key: &str) -> String {

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use symbolon_core::ask::Actor;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::gossip::audit_repair::{
     EXPIRY_INTERVAL, KeyRange, MAX_RANGES, RANGE_KEYS, Repair, advance_expiry_clock, deletable_before, is_supported,
 };
+use symbolon_core::request::Actor;
 use symbolon_core::time::{Tick, Wall};
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::AuditKey;
@@ -210,7 +210,7 @@ async fn hand_over(app: &App, actor: &Actor, progress: &mut Handover) -> Result<
     }
     loop {
         if progress.position.is_none() {
-            app.handle.noted().await;
+            app.handle.flush_audit_log().await;
             replicate_own(app, &mut progress.row).await?;
             progress.position = Some(AuditKey::default());
         }

@@ -1,4 +1,4 @@
-//! The endpoints for peers. Sealed frames go to the replica as they are, and the replica says what is wrong with one.
+//! The gossip endpoints. Encrypted frames are passed unchanged to the replica, which validates them.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use symbolon_api::statistics::{MemberAddress, PeerCounts, Statistics};
 use symbolon_api::status::PeerStatus;
 use symbolon_core::admission;
-use symbolon_core::ask::Unavailable;
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
+use symbolon_core::request::Unavailable;
 use symbolon_core::state::{NodeRecord, View};
 
 use super::uploads::busy;
@@ -27,7 +27,7 @@ use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App, admin};
 use crate::net::callers::network;
-use crate::runtime::handle::Unanswered;
+use crate::runtime::handle::ReplyError;
 
 /// Requests for the public keys of this node in one burst from one address.
 pub(in crate::http) const KEM_INFO_BURST: u64 = 20;
@@ -39,7 +39,7 @@ pub(in crate::http) fn routes() -> Routes {
 }
 
 /// The endpoints that take frames.
-pub(in crate::http) fn frames() -> Routes {
+pub(in crate::http) fn frame_routes() -> Routes {
     Routes::new().route("/api/gossip/sync", post(sync)).route("/api/gossip/wrapping-key", get(wrapping_key))
 }
 
@@ -62,16 +62,17 @@ async fn wrapping_key(State(app): State<Arc<App>>, headers: HeaderMap) -> Result
 }
 
 async fn exchange(app: &App, frame: Vec<u8>) -> Result<Response, ApiError> {
-    let answer = tokio::time::timeout(app.handle.patience(), app.handle.frame(frame)).await.map_err(|_| busy())?;
+    let answer =
+        tokio::time::timeout(app.handle.frame_timeout(), app.handle.frame(frame)).await.map_err(|_| busy())?;
     match answer {
         Ok(frame) => {
             let mut response = frame.into_response();
             response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_TYPE));
             Ok(response)
         }
-        Err(Unanswered::Rejected(reject)) => Err(reject.into()),
-        Err(Unanswered::Busy) => Err(busy()),
-        Err(Unanswered::Stopped) => Err(ApiError::new(503, "unavailable", "the node is shutting down").retry()),
+        Err(ReplyError::Rejected(reject)) => Err(reject.into()),
+        Err(ReplyError::Busy) => Err(busy()),
+        Err(ReplyError::Stopped) => Err(ApiError::new(503, "unavailable", "the node is shutting down").retry()),
     }
 }
 
@@ -85,16 +86,16 @@ async fn kem_info(State(app): State<Arc<App>>, ConnectInfo(peer): ConnectInfo<So
     let Some(record) = view.nodes.get(&view.identity.node) else {
         return (StatusCode::NOT_FOUND, axum::Json(json!({ "registered": false }))).into_response();
     };
-    let mut told = introduction(record);
-    told["registered"] = true.into();
+    let mut info = connection_info(record);
+    info["registered"] = true.into();
     // A node that wants to join compares these values with its own settings first.
-    told["cluster"] = json!(view.config.cluster);
-    told["issuer"] = json!(view.config.issuer);
-    axum::Json(told).into_response()
+    info["cluster"] = json!(view.config.cluster);
+    info["issuer"] = json!(view.config.issuer);
+    axum::Json(info).into_response()
 }
 
 /// The details that peers need to connect to a node.
-pub(in crate::http) fn introduction(record: &NodeRecord) -> Value {
+pub(in crate::http) fn connection_info(record: &NodeRecord) -> Value {
     json!({
         "node_id": record.node.to_string(),
         "name": &*record.name,
@@ -104,7 +105,7 @@ pub(in crate::http) fn introduction(record: &NodeRecord) -> Value {
     })
 }
 
-/// Serves the gossip statistics: counts for everybody, details for administrators.
+/// Serves the gossip statistics. Counts are public; details require an administrator.
 async fn stats(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -120,7 +121,7 @@ async fn stats(
             // A string, because the incarnation may be too large for a JSON parser's numbers.
             "incarnation": view.identity.incarnation.0.to_string(),
             "active_signing_kid": view.signer.as_ref().map(|signer| &*signer.kid),
-            "gossip": gossip(&stats),
+            "gossip": gossip_counters(&stats),
         }))
     });
     let body = Statistics {
@@ -151,7 +152,7 @@ fn members(view: &View) -> Vec<MemberAddress> {
         .collect()
 }
 
-fn gossip(stats: &Stats) -> Value {
+fn gossip_counters(stats: &Stats) -> Value {
     let seconds = |wall: symbolon_core::time::Wall| wall.0 as f64 / 1e3;
     let last: Value = stats
         .peers
@@ -162,7 +163,7 @@ fn gossip(stats: &Stats) -> Value {
     let peers: Value = stats
         .peers
         .iter()
-        .map(|(id, stats)| (id.to_string(), json!(peer(stats))))
+        .map(|(id, stats)| (id.to_string(), json!(peer_status(stats))))
         .collect::<serde_json::Map<_, _>>()
         .into();
     json!({
@@ -185,7 +186,7 @@ fn gossip(stats: &Stats) -> Value {
 }
 
 /// The gossip counters of one peer.
-pub(in crate::http) fn peer(peer: &PeerStats) -> PeerStatus {
+pub(in crate::http) fn peer_status(peer: &PeerStats) -> PeerStatus {
     let counters = json!({
         "name": peer.name.as_deref(),
         "address": &*peer.address,

@@ -1,4 +1,4 @@
-//! A pod of Kubernetes asks for an invitation, with a token of its service account.
+//! The endpoint at which a Kubernetes pod exchanges its service account token for an invitation.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use hyper::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::admin::Invite;
-use symbolon_core::ask::{Actor, Question};
+use symbolon_core::request::{Actor, Question};
 use zeroize::Zeroizing;
 
 use super::join;
@@ -49,7 +49,7 @@ async fn invite(
         )
         .retry());
     }
-    // The secret of the replica link is required as well, so that a token is worth nothing to somebody who intercepted it.
+    // The link secret is also required, so that an intercepted token is useless by itself.
     if !join::proves_secret(&app, &headers, "/api/gossip/pod") {
         let problem = "joining as a pod requires the link secret: configure the same link.secret_file on all pods";
         return Err(ApiError::new(403, "not_admitted", problem));
@@ -64,5 +64,6 @@ async fn invite(
     })?;
     let actor = Actor::Anonymous(format!("{}, pod {pod}", peer.ip()));
     let invitation = app.ask(actor, Invite, None).await?.0.inspect_err(|refusal| refuse(&refusal.to_string()))?;
-    Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::written(&app, &invitation) }))).into_response())
+    Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::encode_invitation(&app, &invitation) })))
+        .into_response())
 }

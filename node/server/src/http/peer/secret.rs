@@ -1,4 +1,5 @@
-//! Where the secret of the replica link is required, requests of peers and newcomers prove it too, before their bodies are read.
+//! Middleware that checks the link secret on HTTP requests from peers and joining nodes, before their bodies are
+//! read.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -14,7 +15,7 @@ use hyper::header::HeaderValue;
 use sha2::{Digest, Sha256};
 use symbolon_core::admin::fingerprint;
 use symbolon_core::fault::Reject;
-use symbolon_core::link::{Admitted, NO_NAME, Place};
+use symbolon_core::link::{RequestTarget, UNKNOWN_RECIPIENT, VerifiedRequest};
 
 use crate::cluster::peer_http::{FRAME_HEADER, SECRET_HEADER};
 use crate::http::{ApiError, App};
@@ -28,17 +29,18 @@ const POD: &str = "/api/gossip/pod";
 /// Where peers ask for the current wrapping key, with a frame in a header.
 const WRAPPING_KEY: &str = "/api/gossip/wrapping-key";
 
-/// Admits requests that prove the link secret, or all if none is required. The answer proves the secret too.
+/// Admits requests that prove the link secret, or all requests if none is required. The response proves the secret
+/// too.
 pub(in crate::http) async fn admit(
     State(app): State<Arc<App>>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
     let Some(links) = &app.links else { return Ok(next.run(request).await) };
-    let shown = decoded(request.headers(), SECRET_HEADER);
+    let proof = decode_header(request.headers(), SECRET_HEADER);
     let path = request.uri().path();
-    let place = Place { to: own_name(&app, path), path };
-    let admitted = links.admit(place, shown.as_deref()).map_err(|status| {
+    let target = RequestTarget { to: recipient_id(&app, path), path };
+    let admitted = links.admit(target, proof.as_deref()).map_err(|status| {
         // For the peer, this refusal means the same as not being a member: it may not gossip with this node.
         ApiError::new(
             403,
@@ -51,29 +53,31 @@ pub(in crate::http) async fn admit(
     // The proof covers the hash of the content. A request for a wrapping key has its content in a header, and its body is never read. For all other
     // requests the content is the body, whatever headers they have.
     let request = if path == WRAPPING_KEY {
-        let frame = decoded(request.headers(), FRAME_HEADER).unwrap_or_default();
+        let frame = decode_header(request.headers(), FRAME_HEADER).unwrap_or_default();
         if Sha256::digest(&frame)[..] != digest {
             return Err(Reject::Mismatched.into());
         }
         request
     } else {
-        request.map(|body| only(body, digest))
+        request.map(|body| verify_digest(body, digest))
     };
-    proven(&admitted, next.run(request).await).await
+    add_proof(&admitted, next.run(request).await).await
 }
 
-/// The id by which the proof of a request has to name this node.
-pub(in crate::http) fn own_name(app: &App, path: &str) -> [u8; 16] {
+/// The ID by which a request's proof must address this node.
+pub(in crate::http) fn recipient_id(app: &App, path: &str) -> [u8; 16] {
     let view = app.handle.view();
     match view.roster.key() {
+        // An invitation contains this fingerprint, but not the node's ID.
         Some(key) if path == JOIN => fingerprint(key, &app.signer.public()),
-        _ if path == REGISTER || path == POD => NO_NAME,
+        _ if path == REGISTER || path == POD => UNKNOWN_RECIPIENT,
         _ => view.identity.node.0,
     }
 }
 
-/// Adds the proof to an answer. An error needs none: an attacker who could forge one can break the connection as well.
-async fn proven(admitted: &Admitted, response: Response) -> Result<Response, ApiError> {
+/// Adds the proof to a response. An error needs none: an attacker who could forge one could also break the
+/// connection.
+async fn add_proof(admitted: &VerifiedRequest, response: Response) -> Result<Response, ApiError> {
     if !response.status().is_success() {
         return Ok(response);
     }
@@ -83,13 +87,13 @@ async fn proven(admitted: &Admitted, response: Response) -> Result<Response, Api
         .await
         .map_err(|_| ApiError::new(500, "internal", "the response body is incomplete"))?
         .to_bytes();
-    let proof = URL_SAFE_NO_PAD.encode(admitted.answers(&body));
+    let proof = URL_SAFE_NO_PAD.encode(admitted.sign_response(&body));
     head.headers.insert(SECRET_HEADER, HeaderValue::try_from(proof).expect("base64url is text"));
     Ok(Response::from_parts(head, body.into()))
 }
 
 /// Wraps a body so that reading fails at the end unless its hash is `digest`.
-fn only(body: Body, digest: [u8; 32]) -> Body {
+fn verify_digest(body: Body, digest: [u8; 32]) -> Body {
     let hash = Arc::new(Mutex::new(Sha256::new()));
     let hashed = hash.clone();
     let body = body.map_frame(move |frame| {
@@ -104,6 +108,6 @@ fn only(body: Body, digest: [u8; 32]) -> Body {
     }))
 }
 
-pub(in crate::http) fn decoded(headers: &HeaderMap, name: &str) -> Option<Vec<u8>> {
+pub(in crate::http) fn decode_header(headers: &HeaderMap, name: &str) -> Option<Vec<u8>> {
     URL_SAFE_NO_PAD.decode(headers.get(name)?).ok()
 }

@@ -1,5 +1,5 @@
-//! Receives frames, and bounds the memory that they hold. Anyone can upload a frame, because its sender is known only
-//! once all of it is here. This module does not look into frames.
+//! Receives frames and bounds the memory that they use. Uploads are unauthenticated, because the sender can be
+//! verified only once the frame is complete. This module does not parse frames.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,21 +14,21 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::http::ApiError;
-use crate::http::middleware::read::Unread;
+use crate::http::middleware::read::BodyError;
 
 /// The memory for all frames that are arriving or being answered.
-const MAX_HELD_BYTES: usize = 64 << 20;
-/// An upload must deliver this many bytes, or its rest, within every [`PERIOD`]. Otherwise it is ended.
-const LEAST_BYTES: usize = 128 << 10;
-/// See [`LEAST_BYTES`].
+const MAX_BUFFERED_BYTES: usize = 64 << 20;
+/// An upload is aborted unless it completes or delivers this many bytes within every [`PERIOD`].
+const MIN_BYTES_PER_PERIOD: usize = 128 << 10;
+/// See [`MIN_BYTES_PER_PERIOD`].
 const PERIOD: Duration = Duration::from_secs(3);
 
-/// All uploads that hold memory.
+/// Tracks the memory of all uploads.
 ///
-/// An upload is charged for the bytes that have arrived, and not for its announced length. When the memory is full,
-/// the address that holds the most of it gives way: its oldest unfinished upload is ended. So one address can use all
-/// of the memory, but only while nobody else needs it. Peers behind the address of an attacker get through as well,
-/// because their uploads are short and the stalled ones are older.
+/// An upload is charged for the bytes received, not for its declared length. When the limit is reached, the oldest
+/// unfinished upload of the address that uses the most memory is aborted. One address can therefore use all of the
+/// memory, but only while no other needs it. Peers that share an attacker's address still get through, because their
+/// uploads are brief and the stalled ones are older.
 #[derive(Default)]
 pub(in crate::http) struct Uploads(Mutex<OpenUploads>);
 
@@ -44,13 +44,13 @@ struct Upload {
     address: IpAddr,
     bytes: usize,
     /// Ends the upload. It is `None` once the frame is complete.
-    end: Option<Arc<Notify>>,
+    abort: Option<Arc<Notify>>,
 }
 
 /// A complete frame. Its memory counts as used until this is dropped.
-pub(in crate::http) struct Received<'a> {
+pub(in crate::http) struct ReceivedFrame<'a> {
     pub(in crate::http) frame: Vec<u8>,
-    _place: UploadGuard<'a>,
+    _guard: UploadGuard<'a>,
 }
 
 struct UploadGuard<'a> {
@@ -60,41 +60,45 @@ struct UploadGuard<'a> {
 
 impl Uploads {
     /// Reads a frame from a request of this address.
-    pub(in crate::http) async fn receive(&self, address: IpAddr, mut body: Body) -> Result<Received<'_>, ApiError> {
-        let end = Arc::new(Notify::new());
-        let place = self.begin(address, end.clone());
+    pub(in crate::http) async fn receive(
+        &self,
+        address: IpAddr,
+        mut body: Body,
+    ) -> Result<ReceivedFrame<'_>, ApiError> {
+        let abort = Arc::new(Notify::new());
+        let guard = self.begin(address, abort.clone());
         let mut frame = Vec::new();
-        let (mut due, mut wanted) = (Instant::now() + PERIOD, LEAST_BYTES);
+        let (mut deadline, mut min_len) = (Instant::now() + PERIOD, MIN_BYTES_PER_PERIOD);
         loop {
             let part = tokio::select! {
                 biased;
-                () = end.notified() => return Err(busy()),
-                part = tokio::time::timeout_at(due, body.frame()) => part.map_err(|_| Unread::TooSlow)?,
+                () = abort.notified() => return Err(busy()),
+                part = tokio::time::timeout_at(deadline, body.frame()) => part.map_err(|_| BodyError::TooSlow)?,
             };
             let Some(part) = part else { break };
-            let Ok(bytes) = part.map_err(|_| Unread::Broken)?.into_data() else {
+            let Ok(bytes) = part.map_err(|_| BodyError::Broken)?.into_data() else {
                 continue; // Trailers say nothing here.
             };
             if frame.len() + bytes.len() > MAX_FRAME_BYTES {
                 return Err(Reject::Oversized.into());
             }
-            if !self.with(|held| held.charge(place.number, bytes.len())) {
+            if !self.with(|open| open.charge(guard.number, bytes.len())) {
                 return Err(busy());
             }
             frame.extend_from_slice(&bytes);
-            if frame.len() >= wanted {
-                (due, wanted) = (Instant::now() + PERIOD, frame.len() + LEAST_BYTES);
+            if frame.len() >= min_len {
+                (deadline, min_len) = (Instant::now() + PERIOD, frame.len() + MIN_BYTES_PER_PERIOD);
             }
         }
-        self.with(|held| held.uploads.get_mut(&place.number).map(|upload| upload.end = None));
-        Ok(Received { frame, _place: place })
+        self.with(|open| open.uploads.get_mut(&guard.number).map(|upload| upload.abort = None));
+        Ok(ReceivedFrame { frame, _guard: guard })
     }
 
-    fn begin(&self, address: IpAddr, end: Arc<Notify>) -> UploadGuard<'_> {
-        let number = self.with(|held| {
-            held.last += 1;
-            held.uploads.insert(held.last, Upload { address, bytes: 0, end: Some(end) });
-            held.last
+    fn begin(&self, address: IpAddr, abort: Arc<Notify>) -> UploadGuard<'_> {
+        let number = self.with(|open| {
+            open.last += 1;
+            open.uploads.insert(open.last, Upload { address, bytes: 0, abort: Some(abort) });
+            open.last
         });
         UploadGuard { uploads: self, number }
     }
@@ -107,12 +111,12 @@ impl Uploads {
 impl OpenUploads {
     /// Charges an upload for more bytes. Returns false if it was ended, or if there is no memory for it.
     fn charge(&mut self, number: u64, bytes: usize) -> bool {
-        while self.bytes + bytes > MAX_HELD_BYTES {
-            let Some(first) = self.first_of_heaviest().filter(|first| *first != number) else {
+        while self.bytes + bytes > MAX_BUFFERED_BYTES {
+            let Some(first) = self.eviction_candidate().filter(|first| *first != number) else {
                 return false;
             };
-            if let Some(end) = self.release(first) {
-                end.notify_one();
+            if let Some(abort) = self.release(first) {
+                abort.notify_one();
             }
         }
         let Some(upload) = self.uploads.get_mut(&number) else {
@@ -124,12 +128,12 @@ impl OpenUploads {
     }
 
     /// The oldest unfinished upload of the address that holds the most memory.
-    fn first_of_heaviest(&self) -> Option<u64> {
+    fn eviction_candidate(&self) -> Option<u64> {
         let mut addresses: BTreeMap<IpAddr, (usize, Option<u64>)> = BTreeMap::new();
         for (number, upload) in &self.uploads {
             let (bytes, first) = addresses.entry(upload.address).or_default();
             *bytes += upload.bytes;
-            if upload.end.is_some() && upload.bytes > 0 {
+            if upload.abort.is_some() && upload.bytes > 0 {
                 first.get_or_insert(*number);
             }
         }
@@ -140,17 +144,17 @@ impl OpenUploads {
     fn release(&mut self, number: u64) -> Option<Arc<Notify>> {
         let upload = self.uploads.remove(&number)?;
         self.bytes -= upload.bytes;
-        upload.end
+        upload.abort
     }
 }
 
 impl Drop for UploadGuard<'_> {
     fn drop(&mut self) {
-        self.uploads.with(|held| held.release(self.number));
+        self.uploads.with(|open| open.release(self.number));
     }
 }
 
-/// The answer to a frame for which there is no room.
+/// The error for a frame that the node has no capacity to handle.
 pub(in crate::http) fn busy() -> ApiError {
     ApiError::new(429, "busy", "too many frames are pending: try again later").retry()
 }

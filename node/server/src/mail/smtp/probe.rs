@@ -3,7 +3,7 @@
 use mail_send::smtp::message::Parameters;
 use smtp_proto::EXT_SMTP_UTF8;
 
-use super::{GOODBYE_TIMEOUT, SENDER_REJECTED, SmtpRelay};
+use super::{QUIT_TIMEOUT, SENDER_REJECTED, SmtpRelay};
 use crate::mail::message::with_ascii_domain;
 
 impl SmtpRelay {
@@ -16,17 +16,17 @@ impl SmtpRelay {
             if !offered.has_capability(EXT_SMTP_UTF8) {
                 return Err(format!(
                     "the mail server {} does not support the non-ASCII address in mail.from",
-                    self.at
+                    self.server
                 ));
             }
             parameters.add("SMTPUTF8");
         }
         let begun = client.mail_from(&from, &parameters).await;
-        begun.map_err(|error| self.refused(SENDER_REJECTED, error).problem)?;
-        tokio::time::timeout(GOODBYE_TIMEOUT, client.quit()).await.ok();
+        begun.map_err(|error| self.command_error(SENDER_REJECTED, error).problem)?;
+        tokio::time::timeout(QUIT_TIMEOUT, client.quit()).await.ok();
         Ok(match self.user.is_empty() {
-            true => format!("the mail server {} accepted the sender address", self.at),
-            false => format!("the mail server {} accepted the credentials and the sender address", self.at),
+            true => format!("the mail server {} accepted the sender address", self.server),
+            false => format!("the mail server {} accepted the credentials and the sender address", self.server),
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use symbolon_core::ask::UrlSource;
+use symbolon_core::request::UrlSource;
 
 const LINK_LOCAL: &str = "the host has a link-local IP address, which is never allowed";
 const PRIVATE: &str =
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn only_machines_of_the_open_internet_are_called() {
+    fn only_globally_routable_addresses_count_as_public() {
         let public = |text: &str| is_public(text.parse().expect("an address"));
         for there in ["1.1.1.1", "100.63.0.1", "172.32.0.1", "192.0.1.1", "2606:4700::1111", "2a00::1"] {
             assert!(public(there), "{there}");

@@ -12,7 +12,7 @@ use hyper::{Request, Response, Uri};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
-use symbolon_core::ask::UrlSource;
+use symbolon_core::request::UrlSource;
 use symbolon_core::uri::without_scheme;
 
 use super::guard::Guard;

@@ -7,7 +7,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::{Request, Response};
 use rustls::ClientConfig;
-use symbolon_core::ask::UrlSource;
+use symbolon_core::request::UrlSource;
 
 use super::guard::Guard;
 use super::route::Connector;

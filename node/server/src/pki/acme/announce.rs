@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::cluster::members::Members;
+use crate::cluster::members::PeerQueryClient;
 use crate::crypto::provider as crypto;
-use crate::pki::tls::{AcmeState, Announced, CHALLENGE_LIFETIME, Challenge};
+use crate::pki::tls::{AcmeState, AnnounceOutcome, CHALLENGE_LIFETIME, Challenge};
 
 /// The kind of the query.
 pub const QUERY_KIND: &str = "acme";
@@ -26,7 +26,7 @@ pub struct Announcement {
 /// names of the members that will not answer.
 pub(super) async fn publish(
     state: &AcmeState,
-    members: &Arc<Members>,
+    members: &Arc<PeerQueryClient>,
     challenges: &[Challenge],
 ) -> Result<Vec<String>, String> {
     // The challenges of a member that crashed expire within this time.
@@ -44,7 +44,7 @@ pub(super) async fn publish(
 }
 
 /// Withdraws this node's challenges. On members that are unreachable, they expire.
-pub(super) async fn withdraw(state: &AcmeState, members: &Arc<Members>) {
+pub(super) async fn withdraw(state: &AcmeState, members: &Arc<PeerQueryClient>) {
     if let Err(problem) = send(state, members, &[]).await {
         tracing::warn!(problem, "cannot withdraw the ACME challenges");
     }
@@ -53,11 +53,11 @@ pub(super) async fn withdraw(state: &AcmeState, members: &Arc<Members>) {
 /// Sends one announcement. Returns the members that did not accept it, or `None` if any node is busy.
 async fn send(
     state: &AcmeState,
-    members: &Arc<Members>,
+    members: &Arc<PeerQueryClient>,
     challenges: &[Challenge],
 ) -> Result<Option<Vec<String>>, String> {
     let view = members.view();
-    if state.accept(view.identity.node, challenges.to_vec())? == Announced::Busy {
+    if state.accept(view.identity.node, challenges.to_vec())? == AnnounceOutcome::Busy {
         return Ok(None);
     }
     let question =
@@ -66,7 +66,7 @@ async fn send(
         let (members, question) = (members.clone(), question.clone());
         async move {
             let answer = match timeout(TIMEOUT, members.ask(member, QUERY_KIND, &question)).await {
-                Ok(Ok(bytes)) => serde_json::from_slice::<Announced>(&bytes).map_err(|e| e.to_string()),
+                Ok(Ok(bytes)) => serde_json::from_slice::<AnnounceOutcome>(&bytes).map_err(|e| e.to_string()),
                 Ok(Err(silence)) => Err(silence.to_string()),
                 Err(_) => Err("the query timed out".to_owned()),
             };
@@ -76,13 +76,13 @@ async fn send(
     let mut missing = Vec::new();
     for (member, answer) in members.others().into_iter().map(ask).collect::<JoinSet<_>>().join_all().await {
         match answer {
-            Ok(Announced::Busy) => return Ok(None),
+            Ok(AnnounceOutcome::Busy) => return Ok(None),
             Err(problem) if !challenges.is_empty() => {
                 let name = view.nodes.get(&member).map_or_else(|| member.to_string(), |node| node.name.to_string());
                 tracing::info!(member = name, problem, "a member will not answer the ACME challenge; continuing");
                 missing.push(name);
             }
-            Ok(Announced::Accepted) | Err(_) => {}
+            Ok(AnnounceOutcome::Accepted) | Err(_) => {}
         }
     }
     Ok(Some(missing))

@@ -21,7 +21,7 @@ use crate::crypto::secret_text;
 use crate::net::fetch::ServiceClient;
 use crate::pki::tls;
 use crate::runtime::clock::SystemClock;
-use crate::runtime::ports::{Clock as _, Pending};
+use crate::runtime::ports::{BoxFuture, Clock as _};
 
 const MAX_SECRET_BYTES: u64 = 4096;
 /// The CA's explanations are shortened to this length.
@@ -122,7 +122,7 @@ impl AcmeCa {
 }
 
 impl HttpClient for Transport {
-    fn request(&self, request: Request<BodyWrapper<Bytes>>) -> Pending<Result<BytesResponse, Error>> {
+    fn request(&self, request: Request<BodyWrapper<Bytes>>) -> BoxFuture<Result<BytesResponse, Error>> {
         let Transport { client, retry_after_ms } = self.clone();
         Box::pin(async move {
             let (head, body) = request.into_parts();

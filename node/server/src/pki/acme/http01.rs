@@ -11,7 +11,7 @@ use hyper::{Method, Request, StatusCode};
 use crate::net::server::Respond;
 use crate::net::urls::origin_of;
 use crate::pki::tls::AcmeState;
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 
 /// The maximum number of concurrent connections to `acme.http_listen`.
 pub const HTTP01_CONNECTIONS: usize = 32;
@@ -39,7 +39,7 @@ impl Http01Responder {
 }
 
 impl Respond for Http01Responder {
-    fn answer(self: Arc<Self>, request: Request<Incoming>) -> Pending<Response<Body>> {
+    fn answer(self: Arc<Self>, request: Request<Incoming>) -> BoxFuture<Response<Body>> {
         Box::pin(std::future::ready(self.respond(&request)))
     }
 }

@@ -15,7 +15,7 @@ use super::account_file::{AccountFile, PendingOrder};
 use super::announce;
 use super::ca::{AcmeCa, Purpose, explain, is_permanent, other, problem_type};
 use super::hook::{self, TxtRecord};
-use crate::cluster::members::Members;
+use crate::cluster::members::PeerQueryClient;
 use crate::config::Settings;
 use crate::config::acme::{ChallengeKind, is_profile_name};
 use crate::pki::authority;
@@ -30,7 +30,7 @@ const MAX_PENDING: Duration = Duration::from_secs(6 * 3600);
 const MAX_LISTED_PROFILES: usize = 16;
 
 /// The result of an order.
-pub(super) struct Issued {
+pub(super) struct CompletedOrder {
     pub certificate: AcmeCertificate,
     /// The key, followed by the chain.
     pub pem: Zeroizing<String>,
@@ -39,14 +39,14 @@ pub(super) struct Issued {
 /// What an order needs.
 pub(super) struct Attempt<'a> {
     pub state: &'a AcmeState,
-    pub members: &'a Arc<Members>,
+    pub members: &'a Arc<PeerQueryClient>,
     pub ca: &'a AcmeCa,
     pub file: &'a mut AccountFile,
 }
 
 impl Attempt<'_> {
     /// Resumes the pending order, or else orders a certificate for a new key.
-    pub async fn run(mut self, replaces: Option<CertificateIdentifier<'static>>) -> Result<Issued, Error> {
+    pub async fn run(mut self, replaces: Option<CertificateIdentifier<'static>>) -> Result<CompletedOrder, Error> {
         let settings = &self.state.settings;
         if let Some(obstacle) = settings.acme.obstacle() {
             return Err(other(obstacle));
@@ -80,7 +80,7 @@ impl Attempt<'_> {
     }
 
     /// Completes the pending order. After a transient error it stays pending, for the next attempt.
-    async fn finish(&mut self, order: Result<Order, Error>, pending: &PendingOrder) -> Result<Issued, Error> {
+    async fn finish(&mut self, order: Result<Order, Error>, pending: &PendingOrder) -> Result<CompletedOrder, Error> {
         let (outcome, is_invalid) = match order {
             Ok(mut order) => {
                 let outcome = download(&mut order, &pending.key, &self.state.settings.acme.names).await;
@@ -202,7 +202,7 @@ fn check_profile(account: &Account, profile: &str) -> Result<(), Error> {
 }
 
 /// Finalizes an order unless an earlier attempt did, and waits for its certificate.
-async fn download(order: &mut Order, key_pem: &str, names: &[String]) -> Result<Issued, Error> {
+async fn download(order: &mut Order, key_pem: &str, names: &[String]) -> Result<CompletedOrder, Error> {
     if order.state().status == OrderStatus::Ready {
         let key = KeyPair::from_pem(key_pem).map_err(request_failed)?;
         let mut params = CertificateParams::new(names).map_err(request_failed)?;
@@ -212,7 +212,10 @@ async fn download(order: &mut Order, key_pem: &str, names: &[String]) -> Result<
     let chain = order.poll_certificate(&POLLING).await?;
     let pem = Zeroizing::new([key_pem, &chain].concat());
     let certificate = AcmeCertificate::parse(pem.as_bytes());
-    Ok(Issued { certificate: certificate.map_err(|problem| other(format!("the CA's response {problem}")))?, pem })
+    Ok(CompletedOrder {
+        certificate: certificate.map_err(|problem| other(format!("the CA's response {problem}")))?,
+        pem,
+    })
 }
 
 fn request_failed(problem: rcgen::Error) -> Error {

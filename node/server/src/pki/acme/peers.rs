@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::cluster::members::Members;
+use crate::cluster::members::PeerQueryClient;
 use crate::pki::tls::{AcmeState, ServerTls};
 use crate::runtime::shutdown::stopped;
 
@@ -34,7 +34,7 @@ struct PeerReport {
 pub(crate) async fn watch_peers(
     state: Arc<AcmeState>,
     serving: Arc<ArcSwap<ServerTls>>,
-    members: Arc<Members>,
+    members: Arc<PeerQueryClient>,
     mut stop: watch::Receiver<bool>,
 ) {
     let started = Instant::now();
@@ -55,7 +55,7 @@ pub(crate) async fn watch_peers(
 }
 
 /// The name of a reachable, ready peer with a trusted certificate.
-async fn find_substitute(members: &Arc<Members>) -> Option<String> {
+async fn find_substitute(members: &Arc<PeerQueryClient>) -> Option<String> {
     let ask = |peer| {
         let members = members.clone();
         async move {

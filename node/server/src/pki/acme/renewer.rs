@@ -15,9 +15,9 @@ use zeroize::Zeroizing;
 
 use super::account_file::AccountFile;
 use super::ca::{AcmeCa, Purpose, explain, other, problem_type};
-use super::order::{Attempt, Issued, remove_records};
+use super::order::{Attempt, CompletedOrder, remove_records};
 use super::schedule;
-use crate::cluster::members::Members;
+use crate::cluster::members::PeerQueryClient;
 use crate::crypto::identity::write_over;
 use crate::date::date_time;
 use crate::pki::tls::{AcmeCertificate, AcmeState};
@@ -36,7 +36,7 @@ const READ_GRACE: Duration = Duration::from_secs(60);
 /// Keeps the ACME certificate of a node current.
 pub struct Renewer {
     state: Arc<AcmeState>,
-    members: Arc<Members>,
+    members: Arc<PeerQueryClient>,
     ca: AcmeCa,
     file: AccountFile,
     /// The renewal window that the CA suggested for the current certificate.
@@ -52,7 +52,7 @@ pub struct Renewer {
 }
 
 impl Renewer {
-    pub fn new(state: Arc<AcmeState>, members: Arc<Members>, ca: AcmeCa) -> Renewer {
+    pub fn new(state: Arc<AcmeState>, members: Arc<PeerQueryClient>, ca: AcmeCa) -> Renewer {
         let file = Renewer::read_file(&state);
         let own = members.view().identity.node;
         let rank = members.others().into_iter().filter(|member| *member < own).count();
@@ -237,7 +237,7 @@ impl Renewer {
     }
 
     /// Checks, stores and serves a new key and certificate. Returns the certificate's validity period.
-    fn install(&mut self, Issued { certificate, pem }: Issued) -> Result<Range<Wall>, Error> {
+    fn install(&mut self, CompletedOrder { certificate, pem }: CompletedOrder) -> Result<Range<Wall>, Error> {
         let settings = &self.state.settings;
         let validity = certificate.judged.validity();
         if !certificate.has_names(&settings.acme.names) {

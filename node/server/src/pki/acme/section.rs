@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use toml::Value;
 
 use crate::config::acme::host;
-use crate::config::options::{self, Given};
+use crate::config::options::{self, OptionValue};
 use crate::config::{self, Settings};
 use crate::crypto::identity::write_over;
 use crate::pki::pem;
@@ -48,10 +48,10 @@ impl AcmeSection {
         let options = options::all().filter_map(|option| {
             let (name, given) = (option.key.strip_prefix("acme.")?, settings.given.get(option.key)?);
             let value = match given {
-                Given::Text(text) => Value::from(text.clone()),
-                Given::Flag(flag) => Value::from(*flag),
-                Given::Number(number) => Value::from(i64::try_from(*number).ok()?),
-                Given::List(items) => Value::from(items.clone()),
+                OptionValue::Text(text) => Value::from(text.clone()),
+                OptionValue::Flag(flag) => Value::from(*flag),
+                OptionValue::Number(number) => Value::from(i64::try_from(*number).ok()?),
+                OptionValue::List(items) => Value::from(items.clone()),
             };
             (option.kind.parse(option.default?).as_ref() != Ok(given)).then(|| (name.to_owned(), value))
         });

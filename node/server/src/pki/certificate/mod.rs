@@ -1,12 +1,17 @@
-//! Looks after certificates: warns about this node's own, renews it, and signs those of other members. A certificate
-//! that another authority signed is never replaced.
+//! Maintains TLS certificates: warns about problems with this node's certificate, renews it, and issues certificates
+//! to other members. A certificate from an external CA is never replaced.
 
 mod issuing;
 mod renewal;
 mod warnings;
 
 pub use issuing::{
-    CertificateFiles, CertificateOwner, CertificateRequest, Issued, SignedCertificateRequest, VALIDITY, wishing,
+    CertificateFiles, CertificateOwner, CertificateRequest, IssuedCertificate, SignedCertificateRequest, VALIDITY,
+    request_signing_input,
 };
 pub use renewal::{QUERY_KIND, Renewal};
-pub use warnings::keep_warning;
+pub use warnings::monitor_certificate;
+
+// Released names.
+#[doc(hidden)]
+pub use self::{IssuedCertificate as Issued, monitor_certificate as keep_warning, request_signing_input as wishing};

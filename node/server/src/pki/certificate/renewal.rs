@@ -1,44 +1,44 @@
-//! Renews the certificate of this node when a third of its life is left, if an authority of this cluster signed it. The authority beside the
-//! certificate signs the new one, or else a member that has the authority. A node that has just joined gets its first certificate in the same way,
-//! if the member that invited it could not sign. All other certificates are renewed by their operators.
+//! Renews this node's certificate when a third of its lifetime is left, if the cluster CA signed it. The local CA key
+//! signs the new one, or else a member that has the key. A new member gets its first certificate in the same way if
+//! the inviting member could not sign. Operators renew all other certificates themselves.
 
 use std::time::Duration;
 
 use symbolon_core::state::{StatementKind, View};
 use symbolon_core::time::Wall;
 
-use super::issuing::{CertificateFiles, CertificateOwner, Issued};
-use crate::cluster::members::Members;
+use super::issuing::{CertificateFiles, CertificateOwner, IssuedCertificate};
+use crate::cluster::members::PeerQueryClient;
 use crate::config::Settings;
-use crate::pki::tls::{self, ExpectedCertificate, JudgedCertificate};
+use crate::pki::tls::{self, CertificateReport, ExpectedCertificate};
 
 /// The kind of the query by which a node asks a member to sign a certificate.
 pub const QUERY_KIND: &str = "certificate";
-/// Between two attempts to renew.
-const PAUSE: Duration = Duration::from_secs(3600);
+/// The interval between renewal attempts.
+const RETRY_INTERVAL: Duration = Duration::from_secs(3600);
 /// The pause between two log lines about failed renewals.
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const LOG_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// A node requests its first certificate within this time after it joined. Later, apps may trust the node's own CA
 /// already.
-const NEW: Duration = Duration::from_secs(3600);
+const NEW_MEMBER_PERIOD: Duration = Duration::from_secs(3600);
 /// The first pause between two checks after the start. Each further pause is twice as long, since other members must know this node before they
 /// sign for it.
-const FIRST: Duration = Duration::from_secs(1);
+const INITIAL_DELAY: Duration = Duration::from_secs(1);
 /// The number of checks in the first minute. Until then a failure is not logged, since the other members may have just started, too.
-const PATIENT_LOOKS: u32 = 6;
+const STARTUP_CHECKS: u32 = 6;
 
 /// When the certificate was last checked, and when a failure was last logged.
 #[derive(Debug, Default)]
 pub struct Renewal {
-    looks: u32,
-    looked: Option<Wall>,
-    told: Option<Wall>,
+    checks: u32,
+    last_checked: Option<Wall>,
+    last_logged: Option<Wall>,
 }
 
 /// A certificate that is to be replaced.
-struct Due {
-    office: CertificateFiles,
-    former: JudgedCertificate,
+struct DueRenewal {
+    files: CertificateFiles,
+    current: CertificateReport,
     /// The node has just joined, and its certificate is still signed by the CA that `init` created for it.
     is_first: bool,
 }
@@ -46,26 +46,26 @@ struct Due {
 impl Renewal {
     /// The pause before the next check. It grows up to `every`.
     pub fn pause(&mut self, every: Duration) -> Duration {
-        let looks = self.looks;
-        self.looks = looks.saturating_add(1);
-        if looks < PATIENT_LOOKS { every.min(FIRST * 2_u32.pow(looks)) } else { every }
+        let checks = self.checks;
+        self.checks = checks.saturating_add(1);
+        if checks < STARTUP_CHECKS { every.min(INITIAL_DELAY * 2_u32.pow(checks)) } else { every }
     }
 
     /// Replaces the node's certificate with a new one if renewal is due.
-    pub async fn look(&mut self, settings: &Settings, members: &Members) {
+    pub async fn renew_if_due(&mut self, settings: &Settings, members: &PeerQueryClient) {
         let (now, view) = (members.now(), members.view());
         let is_new = is_new(&view, now);
-        let is_patient = !is_new && self.looks >= PATIENT_LOOKS;
-        if is_patient && self.looked.is_some_and(|at| now.distance(at) < PAUSE) {
+        let is_throttled = !is_new && self.checks >= STARTUP_CHECKS;
+        if is_throttled && self.last_checked.is_some_and(|at| now.distance(at) < RETRY_INTERVAL) {
             return;
         }
-        self.looked = Some(now);
-        let Some(due) = Due::of(settings, is_new, now) else { return };
+        self.last_checked = Some(now);
+        let Some(due) = DueRenewal::of(settings, is_new, now) else { return };
         match due.renew(settings, members).await {
             Ok(by) => tracing::info!(by, "obtained a new TLS certificate"),
-            Err(_) if self.looks < PATIENT_LOOKS => {}
-            Err(problem) if self.told.is_none_or(|at| now.distance(at) >= DAY) => {
-                self.told = Some(now);
+            Err(_) if self.checks < STARTUP_CHECKS => {}
+            Err(problem) if self.last_logged.is_none_or(|at| now.distance(at) >= LOG_INTERVAL) => {
+                self.last_logged = Some(now);
                 match due.is_first {
                     true => tracing::warn!(
                         problem,
@@ -85,49 +85,54 @@ impl Renewal {
 /// Whether this node joined within the last hour.
 fn is_new(view: &View, now: Wall) -> bool {
     let own = view.identity.node;
-    let joined = view.roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == own);
-    let joined = joined.filter(|said| said.invitation.is_some()).map(|said| said.made).max();
-    joined.is_some_and(|at| now.distance(at) < NEW)
+    let joined = view
+        .roster
+        .statements()
+        .filter(|statement| statement.word == StatementKind::Admit && statement.subject() == own);
+    let joined = joined.filter(|statement| statement.invitation.is_some()).map(|statement| statement.made).max();
+    joined.is_some_and(|at| now.distance(at) < NEW_MEMBER_PERIOD)
 }
 
-impl Due {
-    fn of(settings: &Settings, is_new: bool, now: Wall) -> Option<Due> {
-        let office = CertificateFiles::of(settings)?;
-        let (chain, _) = tls::chain_of(&settings.tls_cert, &settings.tls_key).ok()?;
-        let former = JudgedCertificate::of(&chain, &ExpectedCertificate::of(settings))?;
-        former.authority()?;
-        let is_first = is_new && office.wish().is_some();
-        (is_first || former.lacks_host() || former.is_due(now)).then_some(Due { office, former, is_first })
+impl DueRenewal {
+    fn of(settings: &Settings, is_new: bool, now: Wall) -> Option<DueRenewal> {
+        let files = CertificateFiles::of(settings)?;
+        let (chain, _) = tls::load_chain(&settings.tls_cert, &settings.tls_key).ok()?;
+        let current = CertificateReport::of(&chain, &ExpectedCertificate::of(settings))?;
+        // Only certificates from a CA that Symbolon created are renewed.
+        current.authority()?;
+        let is_first = is_new && files.join_request().is_some();
+        (is_first || current.lacks_host() || current.is_due(now)).then_some(DueRenewal { files, current, is_first })
     }
 
     /// Gets a new certificate signed, and returns who signed it.
-    async fn renew(&self, settings: &Settings, members: &Members) -> Result<String, String> {
-        let Due { office, former, is_first } = self;
+    async fn renew(&self, settings: &Settings, members: &PeerQueryClient) -> Result<String, String> {
+        let DueRenewal { files, current, is_first } = self;
         let mut expected = ExpectedCertificate::of(settings);
         if !is_first {
-            // The new certificate also covers the names of the former one, so that callers can go on using them.
+            // The new certificate must also cover the names of the current one, which clients may still use.
             expected
                 .hosts
-                .extend(former.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));
+                .extend(current.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));
         }
-        expected.authority = former.authority().filter(|_| !is_first);
-        let take = |issued: &Issued| office.take(issued, &expected, members.now());
-        let wanted = office.wanted(expected.authority).ok_or("members can issue certificates only for P-256 keys")?;
+        expected.authority = current.authority().filter(|_| !is_first);
+        let install = |issued: &IssuedCertificate| files.install(issued, &expected, members.now());
+        let request =
+            files.request(expected.authority).ok_or("members can issue certificates only for P-256 keys")?;
         let owner =
             CertificateOwner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
-        if !is_first && let Ok(issued) = office.issue(&wanted, &owner, former.hosts(), members.now()) {
-            return take(&issued).map(|()| "the CA on this node".to_owned());
+        if !is_first && let Ok(issued) = files.issue(&request, &owner, current.hosts(), members.now()) {
+            return install(&issued).map(|()| "the CA on this node".to_owned());
         }
-        let question = serde_json::to_vec(&wanted).map_err(|e| e.to_string())?;
+        let question = serde_json::to_vec(&request).map_err(|e| e.to_string())?;
         let mut problems = Vec::new();
         for member in members.others() {
-            let answer = members.ask(member, QUERY_KIND, &question).await.map_err(|silence| silence.to_string());
+            let answer = members.ask(member, QUERY_KIND, &question).await.map_err(|error| error.to_string());
             let issued = answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|e| e.to_string()));
-            let taken = issued.and_then(|issued: Issued| {
-                take(&issued)?;
-                if *is_first { office.adopt(&issued.authority) } else { Ok(()) }
+            let installed = issued.and_then(|issued: IssuedCertificate| {
+                install(&issued)?;
+                if *is_first { files.adopt_ca(&issued.authority) } else { Ok(()) }
             });
-            match taken {
+            match installed {
                 Ok(()) => return Ok(format!("member {member}")),
                 Err(problem) => problems.push(format!("{member}: {problem}")),
             }

@@ -1,4 +1,4 @@
-//! Logs the flaws that callers would find in the node's certificate: at startup, when something changes, and then
+//! Logs the problems that clients would find with the node's certificate: at startup, when they change, and then
 //! daily.
 
 use std::sync::Arc;
@@ -8,47 +8,51 @@ use arc_swap::ArcSwap;
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-use crate::pki::tls::{CA_EXPIRING, CertificateFlaw, ENDS_SOON, ServerTls};
+use crate::pki::tls::{CA_EXPIRING, CertificateProblem, EXPIRES_SOON, ServerTls};
 use crate::runtime::ports::Clock;
 use crate::runtime::shutdown::stopped;
 
 /// The pause before the first check. A certificate that the node can renew at its start causes no warning.
-const FIRST: Duration = Duration::from_secs(1);
-/// Between two looks.
-const LOOK: Duration = Duration::from_secs(60);
-/// The pause between two log lines about the same flaws.
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const INITIAL_DELAY: Duration = Duration::from_secs(1);
+/// The interval between checks.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// The interval between log messages about the same problems.
+const LOG_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-/// Checks the certificate for flaws every minute, until the node stops.
-pub async fn keep_warning(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) {
-    let mut told: Option<(Vec<&'static str>, Wall)> = None;
-    if let Some(name) = serving.load().certificate.as_ref().and_then(|certificate| certificate.stranger()) {
+/// Checks the certificate every minute, until the node stops.
+pub async fn monitor_certificate(
+    tls: Arc<ArcSwap<ServerTls>>,
+    clock: Arc<dyn Clock>,
+    mut stop: watch::Receiver<bool>,
+) {
+    let mut last_logged: Option<(Vec<&'static str>, Wall)> = None;
+    if let Some(name) = tls.load().certificate.as_ref().and_then(|certificate| certificate.unknown_issuer()) {
         tracing::info!(
             authority = name,
             "the CA that signed the TLS certificate is not in tls.cert or the system trust store; clients must be \
              configured to trust it"
         );
     }
-    let mut pause = FIRST;
+    let mut pause = INITIAL_DELAY;
     loop {
         tokio::select! {
             biased;
             () = stopped(&mut stop) => return,
-            () = tokio::time::sleep(pause) => pause = LOOK,
+            () = tokio::time::sleep(pause) => pause = CHECK_INTERVAL,
         }
         let now = clock.now().wall;
-        let flaws = serving.load().certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.flaws(now));
-        let names: Vec<&'static str> = flaws.iter().map(|(name, _)| *name).collect();
-        if told.as_ref().is_none_or(|(former, at)| *former != names || now >= at.after(DAY)) {
-            flaws.iter().for_each(tell);
-            told = Some((names, now));
+        let problems = tls.load().certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.flaws(now));
+        let names: Vec<&'static str> = problems.iter().map(|(name, _)| *name).collect();
+        if last_logged.as_ref().is_none_or(|(former, at)| *former != names || now >= at.after(LOG_INTERVAL)) {
+            problems.iter().for_each(log_problem);
+            last_logged = Some((names, now));
         }
     }
 }
 
-fn tell((name, detail): &CertificateFlaw) {
+fn log_problem((name, detail): &CertificateProblem) {
     match *name {
-        ENDS_SOON | CA_EXPIRING => tracing::warn!(reason = name, "{detail}"),
+        EXPIRES_SOON | CA_EXPIRING => tracing::warn!(reason = name, "{detail}"),
         _ => tracing::error!(reason = name, "{detail}"),
     }
 }

@@ -16,8 +16,8 @@ use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 use zeroize::Zeroizing;
 
-use super::challenges::{Announced, Challenge, Challenges};
-use super::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate, ServerTls, provider};
+use super::challenges::{AnnounceOutcome, Challenge, Challenges};
+use super::{CertificateProblem, CertificateReport, EXPIRES_SOON, ExpectedCertificate, ServerTls, provider};
 use crate::config::Settings;
 use crate::config::acme::host;
 use crate::date::date_time;
@@ -28,7 +28,7 @@ pub const ACME_TLS: &[u8] = b"acme-tls/1";
 
 /// A certificate from an ACME CA, with its key.
 pub struct AcmeCertificate {
-    pub judged: JudgedCertificate,
+    pub judged: CertificateReport,
     key: Arc<CertifiedKey>,
 }
 
@@ -41,7 +41,7 @@ impl AcmeCertificate {
         let private = PrivateKeyDer::from_pem_slice(text).map_err(|_| "contains no PEM private key")?;
         let chain = pem::chain(pem::certificates_in(text)?, &private, &provider());
         let chain = chain.ok_or("contains no certificate for the private key")?;
-        let judged = JudgedCertificate::of(&chain, &ExpectedCertificate::default());
+        let judged = CertificateReport::of(&chain, &ExpectedCertificate::default());
         let judged = judged.ok_or("contains a malformed certificate")?;
         let key = CertifiedKey::from_der(chain, private, &provider()).map_err(|e| e.to_string())?;
         Ok(AcmeCertificate { judged, key: Arc::new(key) })
@@ -116,18 +116,18 @@ impl AcmeState {
     ///
     /// # Errors
     /// The errors of [`Challenges::replace`].
-    pub fn accept(&self, member: NodeId, challenges: Vec<Challenge>) -> Result<Announced, String> {
+    pub fn accept(&self, member: NodeId, challenges: Vec<Challenge>) -> Result<AnnounceOutcome, String> {
         let (names, issuer) = (&self.settings.acme.names, host(&self.settings.issuer));
         self.challenges.replace(member, challenges, |name| name == issuer || names.iter().any(|own| own == name))
     }
 
     /// The alarms about the ACME certificate and its orders.
-    pub fn alarms(&self, now: Wall) -> Vec<CertificateFlaw> {
+    pub fn alarms(&self, now: Wall) -> Vec<CertificateProblem> {
         let AcmeStatus { next_order, failure, .. } = self.status().clone();
         let certificate = self.certificate.load_full();
         let mut alarms = certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.judged.flaws(now));
         // The CA may schedule the renewal after the time at which the warning normally starts.
-        alarms.retain(|(name, _)| *name != ENDS_SOON || failure.is_some());
+        alarms.retain(|(name, _)| *name != EXPIRES_SOON || failure.is_some());
         alarms.iter_mut().for_each(|(_, detail)| detail.insert_str(0, "ACME: "));
         let names = self.settings.acme.names.join(", ");
         if let Some(problem) = failure {
@@ -160,7 +160,7 @@ impl ServerTls {
     }
 
     /// The reason for which `/readyz` directs clients to a peer. It restricts nothing else.
-    pub(crate) fn unready_reason(&self, now: Wall) -> Option<CertificateFlaw> {
+    pub(crate) fn unready_reason(&self, now: Wall) -> Option<CertificateProblem> {
         let state = self.acme.as_ref().filter(|_| !self.has_trusted_certificate(now))?;
         let (peer, issuer) = (state.status().substitute.clone()?, host(&state.settings.issuer));
         let detail = format!(
@@ -176,8 +176,8 @@ impl ServerTls {
         let mut config = (*self.config).clone();
         config.alpn_protocols.push(ACME_TLS.to_vec());
         config.cert_resolver = Arc::new(Selector { state: state.clone(), fallback: config.cert_resolver });
-        let (certificate, authorities) = (self.certificate.clone(), self.authorities.clone());
-        Arc::new(ServerTls { config: Arc::new(config), certificate, authorities, acme: Some(state) })
+        let (certificate, authorities) = (self.certificate.clone(), self.client_verifier.clone());
+        Arc::new(ServerTls { config: Arc::new(config), certificate, client_verifier: authorities, acme: Some(state) })
     }
 }
 

@@ -38,7 +38,7 @@ pub struct Challenge {
 /// The response to a valid announcement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Announced {
+pub enum AnnounceOutcome {
     Accepted,
     /// Another member is being validated. Nothing was stored.
     Busy,
@@ -64,7 +64,7 @@ impl Challenges {
         member: NodeId,
         mut announced: Vec<Challenge>,
         is_own: impl Fn(&str) -> bool,
-    ) -> Result<Announced, String> {
+    ) -> Result<AnnounceOutcome, String> {
         if announced.len() > MAX_NAMES || !announced.iter().all(Challenge::is_well_formed) {
             return Err(format!("expected at most {MAX_NAMES} challenges, each with a valid key authorization"));
         }
@@ -77,15 +77,15 @@ impl Challenges {
         let (mut table, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
         table.retain(|owner, entry| *owner != member && entry.expires > now);
         if challenges.is_empty() {
-            return Ok(Announced::Accepted);
+            return Ok(AnnounceOutcome::Accepted);
         }
         let mut open = table.values().flat_map(|entry| &entry.challenges);
         let is_taken = open.any(|(other, _)| challenges.iter().any(|(new, _)| new.conflicts_with(other)));
         if is_taken || table.len() >= MAX_MEMBERS {
-            return Ok(Announced::Busy);
+            return Ok(AnnounceOutcome::Busy);
         }
         table.insert(member, Entry { expires: now + CHALLENGE_LIFETIME, challenges });
-        Ok(Announced::Accepted)
+        Ok(AnnounceOutcome::Accepted)
     }
 
     /// The response body for an HTTP-01 request.
@@ -148,7 +148,13 @@ mod tests {
         id
     }
 
-    fn announce(table: &Challenges, from: usize, name: &str, text: &str, is_tls_alpn: bool) -> Option<Announced> {
+    fn announce(
+        table: &Challenges,
+        from: usize,
+        name: &str,
+        text: &str,
+        is_tls_alpn: bool,
+    ) -> Option<AnnounceOutcome> {
         let challenge = Challenge { name: name.into(), key_authorization: text.into(), is_tls_alpn };
         table.replace(member(from), vec![challenge], |name| name == NAME).ok()
     }
@@ -156,10 +162,10 @@ mod tests {
     #[test]
     fn http_challenges_coexist_up_to_the_limit_and_only_for_own_names() {
         let table = Challenges::default();
-        assert_eq!(announce(&table, 0, "other.example.org", "t.key", false), Some(Announced::Accepted));
+        assert_eq!(announce(&table, 0, "other.example.org", "t.key", false), Some(AnnounceOutcome::Accepted));
         assert_eq!(table.key_authorization("other.example.org", "t"), None);
         for from in 0..=MAX_MEMBERS {
-            let expected = if from < MAX_MEMBERS { Announced::Accepted } else { Announced::Busy };
+            let expected = if from < MAX_MEMBERS { AnnounceOutcome::Accepted } else { AnnounceOutcome::Busy };
             assert_eq!(announce(&table, from, NAME, &format!("t{from}.key"), false), Some(expected));
         }
         assert_eq!(table.key_authorization(NAME, "t0").as_deref(), Some("t0.key"));
@@ -170,15 +176,15 @@ mod tests {
     #[test]
     fn a_tls_challenge_locks_its_name_until_it_is_withdrawn_or_expires() {
         let table = Challenges::default();
-        assert_eq!(announce(&table, 1, NAME, "a.key", true), Some(Announced::Accepted));
-        assert_eq!(announce(&table, 2, NAME, "b.key", true), Some(Announced::Busy));
-        assert_eq!(table.replace(member(2), Vec::new(), |_| true), Ok(Announced::Accepted));
+        assert_eq!(announce(&table, 1, NAME, "a.key", true), Some(AnnounceOutcome::Accepted));
+        assert_eq!(announce(&table, 2, NAME, "b.key", true), Some(AnnounceOutcome::Busy));
+        assert_eq!(table.replace(member(2), Vec::new(), |_| true), Ok(AnnounceOutcome::Accepted));
         assert!(table.certificate(NAME).is_some(), "a member withdraws only its own challenges");
-        assert_eq!(table.replace(member(1), Vec::new(), |_| true), Ok(Announced::Accepted));
-        assert_eq!(announce(&table, 2, NAME, "b.key", true), Some(Announced::Accepted));
+        assert_eq!(table.replace(member(1), Vec::new(), |_| true), Ok(AnnounceOutcome::Accepted));
+        assert_eq!(announce(&table, 2, NAME, "b.key", true), Some(AnnounceOutcome::Accepted));
         table.0.lock().unwrap().values_mut().for_each(|entry| entry.expires = Instant::now());
         assert!(table.certificate(NAME).is_none());
-        assert_eq!(announce(&table, 1, NAME, "a.key", true), Some(Announced::Accepted));
+        assert_eq!(announce(&table, 1, NAME, "a.key", true), Some(AnnounceOutcome::Accepted));
     }
 
     #[test]

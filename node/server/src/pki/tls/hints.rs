@@ -16,24 +16,24 @@ const MAX_HINTS: usize = 8;
 
 /// A verifier that also sends the `certificate_authorities` extension.
 #[derive(Debug)]
-pub(super) struct Hinting {
+pub(super) struct CaHintVerifier {
     verifier: Arc<dyn ServerCertVerifier>,
     subjects: Vec<DistinguishedName>,
 }
 
-impl Hinting {
-    pub(super) fn new(verifier: Arc<dyn ServerCertVerifier>, roots: &RootCertStore) -> Hinting {
+impl CaHintVerifier {
+    pub(super) fn new(verifier: Arc<dyn ServerCertVerifier>, roots: &RootCertStore) -> CaHintVerifier {
         let mut subjects = roots.subjects();
         if subjects.len() > MAX_HINTS {
             let is_cluster_ca = |name: Name| name.to_string() == authority::SUBJECT;
             subjects.retain(|subject| Name::from_der(subject.as_ref()).is_ok_and(is_cluster_ca));
             subjects.truncate(1);
         }
-        Hinting { verifier, subjects }
+        CaHintVerifier { verifier, subjects }
     }
 }
 
-impl ServerCertVerifier for Hinting {
+impl ServerCertVerifier for CaHintVerifier {
     fn root_hint_subjects(&self) -> Option<&[DistinguishedName]> {
         (!self.subjects.is_empty()).then_some(&self.subjects)
     }

@@ -8,7 +8,7 @@ use x509_cert::der::{Decode, Encode};
 use x509_cert::ext::pkix::BasicConstraints;
 use x509_cert::{Certificate, Version};
 
-use super::{TlsError, file, provider};
+use super::{TlsError, file_error, provider};
 use crate::pki::key_type;
 
 /// The error for the certificates in the file `cert` and the private key in the file `key`.
@@ -17,10 +17,10 @@ pub(super) fn explain(
     (key, private): (&Path, &PrivateKeyDer<'static>),
 ) -> TlsError {
     if let Some(problem) = key_type::unsupported(private) {
-        return file("tls.key", key, problem);
+        return file_error("tls.key", key, problem);
     }
     let Ok(signer) = provider().key_provider.load_private_key(private.clone_key()) else {
-        return file("tls.key", key, "contains a damaged private key: copy the file again");
+        return file_error("tls.key", key, "contains a damaged private key: copy the file again");
     };
     let public = signer.public_key();
     let has_key = |certificate: &Certificate| {
@@ -30,17 +30,17 @@ pub(super) fn explain(
     let parsed: Vec<_> = certificates.iter().map(|der| (der, Certificate::from_der(der).ok())).collect();
     let own = parsed.iter().find_map(|(der, certificate)| Some((*der, certificate.as_ref().filter(|c| has_key(c))?)));
     if let Some((der, certificate)) = own {
-        return file("tls.cert", cert, unusable(der, certificate));
+        return file_error("tls.cert", cert, unusable(der, certificate));
     }
     if parsed.iter().any(|(der, certificate)| certificate.is_none() && ParsedCertificate::try_from(*der).is_err()) {
-        return file("tls.cert", cert, "contains a damaged certificate: copy the file again");
+        return file_error("tls.cert", cert, "contains a damaged certificate: copy the file again");
     }
     if parsed.iter().all(|(_, certificate)| certificate.as_ref().is_some_and(is_intermediate_or_root)) {
         let problem = format!(
             "contains only CA certificates, and none matches the key {}: add the server certificate at the start",
             key.display()
         );
-        return file("tls.cert", cert, problem);
+        return file_error("tls.cert", cert, problem);
     }
     TlsError::Strangers { cert: cert.to_owned(), key: key.to_owned() }
 }
@@ -62,5 +62,6 @@ fn unusable(der: &CertificateDer<'_>, certificate: &Certificate) -> String {
 /// A self-signed server certificate is often marked as a CA too, but it names hosts.
 fn is_intermediate_or_root(certificate: &Certificate) -> bool {
     let constraints = certificate.tbs_certificate().get_extension::<BasicConstraints>();
-    matches!(constraints, Ok(Some((_, constraints))) if constraints.ca) && super::flaws::hosts(certificate).is_empty()
+    matches!(constraints, Ok(Some((_, constraints))) if constraints.ca)
+        && super::inspection::hosts(certificate).is_empty()
 }

@@ -3,8 +3,8 @@
 
 mod acme_state;
 mod challenges;
-mod flaws;
 mod hints;
+mod inspection;
 mod ldap;
 mod mismatch;
 mod pinning;
@@ -29,10 +29,10 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
 pub use self::acme_state::{ACME_TLS, AcmeCertificate, AcmeState, AcmeStatus};
-pub use self::challenges::{Announced, CHALLENGE_LIFETIME, Challenge, Challenges};
-pub(crate) use self::flaws::bare_host;
-pub use self::flaws::{CA_EXPIRING, CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
-use self::hints::Hinting;
+pub use self::challenges::{AnnounceOutcome, CHALLENGE_LIFETIME, Challenge, Challenges};
+use self::hints::CaHintVerifier;
+pub(crate) use self::inspection::bare_host;
+pub use self::inspection::{CA_EXPIRING, CertificateProblem, CertificateReport, EXPIRES_SOON, ExpectedCertificate};
 pub(crate) use self::ldap::for_ldap;
 use self::pinning::PinningVerifier;
 pub(crate) use self::pinning::explain_handshake;
@@ -66,7 +66,7 @@ pub enum TlsError {
     Pair(rustls::Error),
 }
 
-/// Bytes of a client's certificate.
+/// The maximum size of a client certificate.
 const MAX_CERTIFICATE_BYTES: usize = 4096;
 /// The maximum number of intermediate certificates that a client may present.
 const MAX_INTERMEDIATES: usize = 4;
@@ -79,24 +79,23 @@ pub fn provider() -> Arc<CryptoProvider> {
 /// The TLS configuration of a port of the server.
 pub struct ServerTls {
     pub config: Arc<ServerConfig>,
-    /// The certificate that callers see, on ports where its flaws are reported.
-    pub certificate: Option<JudgedCertificate>,
-    /// The authorities that vouch for client certificates.
-    authorities: Option<Arc<dyn ClientCertVerifier>>,
+    /// The report on the server certificate, on ports where its problems are reported.
+    pub certificate: Option<CertificateReport>,
+    /// Verifies client certificates against the configured CAs.
+    client_verifier: Option<Arc<dyn ClientCertVerifier>>,
     /// The ACME certificate and challenges, if ACME is enabled.
     pub acme: Option<Arc<AcmeState>>,
 }
 
 impl ServerTls {
-    /// Reads the client certificate, which comes first, and checks whether an authority vouches for it through the rest
-    /// of the chain.
-    fn judge(&self, shown: &[CertificateDer<'_>]) -> Option<Arc<ClientCertificate>> {
-        let (own, others) = shown.split_first()?;
-        let is_vouched_for = self
-            .authorities
+    /// Parses the client certificate, which comes first, and records whether it chains to a configured CA.
+    fn verify_client(&self, presented: &[CertificateDer<'_>]) -> Option<Arc<ClientCertificate>> {
+        let (own, others) = presented.split_first()?;
+        let is_trusted = self
+            .client_verifier
             .as_ref()
             .is_some_and(|authorities| authorities.verify_client_cert(own, others, UnixTime::now()).is_ok());
-        ClientCertificate::read(own, is_vouched_for).map(Arc::new)
+        ClientCertificate::read(own, is_trusted).map(Arc::new)
     }
 }
 
@@ -104,9 +103,9 @@ impl ServerTls {
 /// more.
 pub struct ClientChain {
     certificates: Vec<CertificateDer<'static>>,
-    serving: Arc<ArcSwap<ServerTls>>,
+    server_tls: Arc<ArcSwap<ServerTls>>,
     /// The client certificate as it was last checked, and the configuration that it was checked by.
-    judged: Mutex<(Arc<ServerTls>, Option<Arc<ClientCertificate>>)>,
+    cached: Mutex<(Arc<ServerTls>, Option<Arc<ClientCertificate>>)>,
 }
 
 impl ClientChain {
@@ -115,80 +114,85 @@ impl ClientChain {
         let certificates: Vec<_> =
             connection.peer_certificates()?.iter().map(|each| each.clone().into_owned()).collect();
         let tls = serving.load_full();
-        let judged = Mutex::new((tls.clone(), tls.judge(&certificates)));
-        Some(ClientChain { certificates, serving: serving.clone(), judged })
+        let cached = Mutex::new((tls.clone(), tls.verify_client(&certificates)));
+        Some(ClientChain { certificates, server_tls: serving.clone(), cached })
     }
 
     /// The client certificate, validated against the current authorities. It is checked again when the authorities or
     /// their revocation lists change, also on a connection that was open before.
     pub fn certificate(&self) -> Option<Arc<ClientCertificate>> {
-        let mut judged = self.judged.lock().unwrap_or_else(PoisonError::into_inner);
-        let tls = self.serving.load();
-        if !Arc::ptr_eq(&tls, &judged.0) {
-            *judged = (tls.clone(), tls.judge(&self.certificates));
+        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let tls = self.server_tls.load();
+        if !Arc::ptr_eq(&tls, &cached.0) {
+            *cached = (tls.clone(), tls.verify_client(&self.certificates));
         }
-        judged.1.clone()
+        cached.1.clone()
     }
 }
 
-/// TLS for everybody.
+/// The TLS configuration for a port that does not request client certificates.
 pub fn server(cert: &Path, key: &Path) -> Result<Arc<ServerTls>, TlsError> {
-    let config = serving(chain_of(cert, key)?, Arc::new(NoClientAuth))?;
-    Ok(Arc::new(ServerTls { config, certificate: None, authorities: None, acme: None }))
+    let config = server_config(load_chain(cert, key)?, Arc::new(NoClientAuth))?;
+    Ok(Arc::new(ServerTls { config, certificate: None, client_verifier: None, acme: None }))
 }
 
-/// The TLS configuration of a node with these settings, with a judgement of its certificate.
+/// The TLS configuration of a node with these settings, with a report on its certificate.
 pub fn server_of(settings: &Settings) -> Result<Arc<ServerTls>, TlsError> {
-    let (chain, key) = chain_of(&settings.tls_cert, &settings.tls_key)?;
-    let certificate = JudgedCertificate::of(&chain, &ExpectedCertificate::of(settings));
+    let (chain, key) = load_chain(&settings.tls_cert, &settings.tls_key)?;
+    let certificate = CertificateReport::of(&chain, &ExpectedCertificate::of(settings));
     Ok(Arc::new(ServerTls {
-        config: serving((chain, key), Arc::new(NoClientAuth))?,
+        config: server_config((chain, key), Arc::new(NoClientAuth))?,
         certificate,
-        authorities: None,
+        client_verifier: None,
         acme: None,
     }))
 }
 
-/// TLS for clients that may present a certificate, whoever signed it. The names in a certificate count only if an
-/// authority in the file `ca` vouches for them, and no list in the file `revoked` revokes it.
+/// The TLS configuration for mutual TLS. Clients may present any certificate, but its names are trusted only if it
+/// chains to a CA in the file `ca` and no CRL in the file `revoked` lists it.
 pub fn server_for_clients(
     (cert, key): (&Path, &Path),
     (ca, revoked): (Option<&Path>, Option<&Path>),
 ) -> Result<Arc<ServerTls>, TlsError> {
-    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities("mtls.ca", path))?;
+    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots("mtls.ca", path))?;
     let lists = revoked.map_or_else(
         || Ok(Vec::new()),
-        |path| pem::revocations(path).map_err(|problem| file("mtls.revoked", path, problem)),
+        |path| pem::revocations(path).map_err(|problem| file_error("mtls.revoked", path, problem)),
     )?;
     let authorities = match roots.is_empty() {
         true => None,
         false => {
-            // An authority without a revocation list has revoked nothing, and an expired list counts until there is a newer one.
+            // A CA without a CRL has revoked nothing, and an expired CRL applies until it is replaced.
             let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider());
             let built = builder.with_crls(lists).allow_unknown_revocation_status().build();
-            Some(built.map_err(|problem| file("mtls.revoked", revoked.unwrap_or(Path::new("")), problem))?)
+            Some(built.map_err(|problem| file_error("mtls.revoked", revoked.unwrap_or(Path::new("")), problem))?)
         }
     };
-    let config = serving(chain_of(cert, key)?, Arc::new(AnyClient(provider())))?;
-    Ok(Arc::new(ServerTls { config, certificate: None, authorities, acme: None }))
+    let config = server_config(load_chain(cert, key)?, Arc::new(AnyClientVerifier(provider())))?;
+    Ok(Arc::new(ServerTls { config, certificate: None, client_verifier: authorities, acme: None }))
 }
 
 /// A certificate chain as callers see it, with the certificate of the key first, and the key.
 type Chain = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
 /// Reads the certificate chain and the private key with which a node serves.
-pub(crate) fn chain_of(cert: &Path, key: &Path) -> Result<Chain, TlsError> {
+pub(crate) fn load_chain(cert: &Path, key: &Path) -> Result<Chain, TlsError> {
     let found = certificates("tls.cert", cert).map_err(|problem| match pem::are_swapped(cert, key) {
-        true => file("tls.cert", cert, "contains the private key, and tls.key contains the certificate: swap them"),
+        true => {
+            file_error("tls.cert", cert, "contains the private key, and tls.key contains the certificate: swap them")
+        }
         false => problem,
     })?;
-    let private = pem::private_key(key).map_err(|problem| file("tls.key", key, problem))?;
+    let private = pem::private_key(key).map_err(|problem| file_error("tls.key", key, problem))?;
     let chain = pem::chain(found.clone(), &private, &provider());
     let chain = chain.ok_or_else(|| mismatch::explain((cert, &found), (key, &private)))?;
     Ok((chain, private))
 }
 
-fn serving((chain, private): Chain, callers: Arc<dyn ClientCertVerifier>) -> Result<Arc<ServerConfig>, TlsError> {
+fn server_config(
+    (chain, private): Chain,
+    callers: Arc<dyn ClientCertVerifier>,
+) -> Result<Arc<ServerConfig>, TlsError> {
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(TlsError::Pair)?
@@ -204,14 +208,14 @@ fn serving((chain, private): Chain, callers: Arc<dyn ClientCertVerifier>) -> Res
 
 /// The TLS configuration of clients of nodes. It trusts only the certificates in this file, or none if there is no file.
 pub fn client(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    trusting("gossip.ca", ca)
+    client_with_ca("gossip.ca", ca)
 }
 
 /// The TLS configuration of clients that trust only the certificates in this file. `key` is the option that names the file.
-pub(crate) fn trusting(key: &'static str, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities(key, path))?;
+pub(crate) fn client_with_ca(key: &'static str, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots(key, path))?;
     if let Some(verifier) = verifier_of(&roots) {
-        return knowing(verifier, &roots);
+        return client_with_verifier(verifier, &roots);
     }
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
@@ -229,34 +233,34 @@ fn verifier_of(roots: &RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
 
 /// The TLS configuration for the ACME server.
 pub(crate) fn for_acme(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_others("acme.ca", ca).map(Arc::new)
+    for_third_party("acme.ca", ca).map(Arc::new)
 }
 
 pub fn for_directory(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_others("directory.ca", ca).map(Arc::new)
+    for_third_party("directory.ca", ca).map(Arc::new)
 }
 
 /// The TLS configuration for commands that send an API token.
 pub fn for_api_token(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_others("SYMBOLON_CA", ca).map(Arc::new)
+    for_third_party("SYMBOLON_CA", ca).map(Arc::new)
 }
 
 /// The TLS configuration for the mail server.
 pub fn for_mail(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_others("mail.ca", ca).map(Arc::new)
+    for_third_party("mail.ca", ca).map(Arc::new)
 }
 
 /// The TLS configuration for providers, and for addresses that apps name.
 pub fn for_outgoing(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    let mut config = for_others("outgoing.ca", ca)?;
+    let mut config = for_third_party("outgoing.ca", ca)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))
 }
 
 /// The TLS configuration for third-party servers, many of which support nothing newer than TLS 1.2. Without a CA file,
 /// the system's trust store is used.
-fn for_others(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
-    let roots = ca.map_or_else(|| Ok(of_system(key)), |path| authorities(key, path))?;
+fn for_third_party(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
+    let roots = ca.map_or_else(|| Ok(system_roots(key)), |path| load_roots(key, path))?;
     let pinned = ca.map_or_else(|| Ok(Vec::new()), |path| certificates(key, path))?;
     with_pinning(key, roots, pinned)
 }
@@ -265,7 +269,7 @@ fn for_others(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsE
 pub(crate) fn for_pem(key: &'static str, text: &str) -> Result<Arc<ClientConfig>, String> {
     let (pinned, mut roots) = (pem::certificates_in(text.as_bytes())?, RootCertStore::empty());
     for certificate in &pinned {
-        roots.add(certificate.clone()).map_err(|problem| refused(&problem).to_string())?;
+        roots.add(certificate.clone()).map_err(|problem| explain_ca_error(&problem).to_string())?;
     }
     with_pinning(key, roots, pinned).map(Arc::new).map_err(|problem| problem.to_string())
 }
@@ -284,16 +288,16 @@ pub(crate) fn with_pinning(
         .with_no_client_auth())
 }
 
-fn authorities(key: &'static str, path: &Path) -> Result<RootCertStore, TlsError> {
+fn load_roots(key: &'static str, path: &Path) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(key, path)? {
-        roots.add(certificate).map_err(|problem| file(key, path, refused(&problem)))?;
+        roots.add(certificate).map_err(|problem| file_error(key, path, explain_ca_error(&problem)))?;
     }
     Ok(roots)
 }
 
-/// The authorities that the system trusts, wherever it keeps them; SSL_CERT_FILE and SSL_CERT_DIR name others.
-fn of_system(key: &'static str) -> RootCertStore {
+/// Loads the system trust store, which `SSL_CERT_FILE` and `SSL_CERT_DIR` override.
+fn system_roots(key: &'static str) -> RootCertStore {
     let mut roots = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     roots.add_parsable_certificates(found.certs);
@@ -308,29 +312,30 @@ fn of_system(key: &'static str) -> RootCertStore {
     roots
 }
 
-/// Whether an authority in the file `ca` vouches for the certificate in the file `cert`, directly or through the other certificates in that file.
+/// Whether a certificate in the file `cert` chains to a CA in the file `ca`, directly or through the others in its
+/// file.
 pub fn is_signed_by(cert: &Path, ca: &Path) -> bool {
-    let (Ok(shown), Ok(authorities)) = (pem::certificates(cert), pem::certificates(ca)) else { return false };
-    is_signed_at(&shown, authorities, UnixTime::now())
+    let (Ok(presented), Ok(authorities)) = (pem::certificates(cert), pem::certificates(ca)) else { return false };
+    is_signed_at(&presented, authorities, UnixTime::now())
 }
 
-/// Whether one of these authorities vouches for the first certificate that was presented, at this time.
+/// Whether any of the presented certificates chains to one of these CAs at this time.
 pub(crate) fn is_signed_at(
-    shown: &[CertificateDer<'static>],
+    presented: &[CertificateDer<'static>],
     authorities: Vec<CertificateDer<'static>>,
     now: UnixTime,
 ) -> bool {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(authorities);
     let algorithms = provider().signature_verification_algorithms.all;
-    shown
+    presented
         .iter()
         .filter_map(|own| ParsedCertificate::try_from(own).ok())
-        .any(|own| verify_server_cert_signed_by_trust_anchor(&own, &roots, shown, now, algorithms).is_ok())
+        .any(|own| verify_server_cert_signed_by_trust_anchor(&own, &roots, presented, now, algorithms).is_ok())
 }
 
-/// An error of the TLS library about an authority, in words that say what to do.
-fn refused(problem: &rustls::Error) -> String {
+/// Describes why rustls rejected a CA certificate, with a remedy if one is known.
+fn explain_ca_error(problem: &rustls::Error) -> String {
     let text = problem.to_string();
     match text.contains("UnsupportedCertVersion") {
         true => "contains an X.509 version 1 certificate: reissue the CA certificate as version 3".to_owned(),
@@ -344,25 +349,31 @@ pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     if ca.is_some() {
         return client(ca);
     }
-    let verifier = PinnedVerifier { certificate: None, others: None, provider: provider() };
-    knowing(Arc::new(verifier), &RootCertStore::empty())
+    let verifier = PinnedVerifier { certificate: None, ca_verifier: None, provider: provider() };
+    client_with_verifier(Arc::new(verifier), &RootCertStore::empty())
 }
 
 /// The TLS configuration of commands. It trusts a server that has the key of the certificate in this file, whatever name the certificate is for,
 /// and the certificates that the CA signed, if there is one.
-pub fn client_of(certificate: &Path, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub fn pinned_client(certificate: &Path, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     let certificate = pem::leaf(certificates("tls.cert", certificate)?);
-    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities("gossip.ca", path))?;
+    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots("gossip.ca", path))?;
     let others = verifier_of(&roots);
-    knowing(Arc::new(PinnedVerifier { certificate: Some(certificate), others, provider: provider() }), &roots)
+    client_with_verifier(
+        Arc::new(PinnedVerifier { certificate: Some(certificate), ca_verifier: others, provider: provider() }),
+        &roots,
+    )
 }
 
-fn knowing(verifier: Arc<dyn ServerCertVerifier>, roots: &RootCertStore) -> Result<Arc<ClientConfig>, TlsError> {
+fn client_with_verifier(
+    verifier: Arc<dyn ServerCertVerifier>,
+    roots: &RootCertStore,
+) -> Result<Arc<ClientConfig>, TlsError> {
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(TlsError::Pair)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Hinting::new(verifier, roots)))
+        .with_custom_certificate_verifier(Arc::new(CaHintVerifier::new(verifier, roots)))
         .with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))
@@ -371,9 +382,9 @@ fn knowing(verifier: Arc<dyn ServerCertVerifier>, roots: &RootCertStore) -> Resu
 /// Accepts any client certificate whose key the caller holds, and callers without a certificate. What a certificate
 /// proves is decided for each request.
 #[derive(Debug)]
-struct AnyClient(Arc<CryptoProvider>);
+struct AnyClientVerifier(Arc<CryptoProvider>);
 
-impl ClientCertVerifier for AnyClient {
+impl ClientCertVerifier for AnyClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         false
     }
@@ -437,7 +448,7 @@ fn has_same_key(one: &CertificateDer<'_>, other: &CertificateDer<'_>) -> bool {
 #[derive(Debug)]
 struct PinnedVerifier {
     certificate: Option<CertificateDer<'static>>,
-    others: Option<Arc<WebPkiServerVerifier>>,
+    ca_verifier: Option<Arc<WebPkiServerVerifier>>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -450,7 +461,7 @@ impl ServerCertVerifier for PinnedVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        match &self.others {
+        match &self.ca_verifier {
             _ if self.certificate.as_ref().is_none_or(|known| has_same_key(known, end_entity)) => {
                 Ok(ServerCertVerified::assertion())
             }
@@ -484,9 +495,16 @@ impl ServerCertVerifier for PinnedVerifier {
 }
 
 fn certificates(key: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    pem::certificates(path).map_err(|problem| file(key, path, problem))
+    pem::certificates(path).map_err(|problem| file_error(key, path, problem))
 }
 
-fn file(key: &'static str, path: &Path, problem: impl ToString) -> TlsError {
+fn file_error(key: &'static str, path: &Path, problem: impl ToString) -> TlsError {
     TlsError::File { key, path: path.to_owned(), problem: problem.to_string() }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    AnnounceOutcome as Announced, CertificateProblem as CertificateFlaw, CertificateReport as JudgedCertificate,
+    EXPIRES_SOON as ENDS_SOON, pinned_client as client_of,
+};

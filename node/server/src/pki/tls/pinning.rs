@@ -32,7 +32,7 @@ pub(super) struct PinningVerifier {
 /// Why a certificate was rejected, with the remedy.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-struct Rejected(String);
+struct CertificateRejection(String);
 
 impl PinningVerifier {
     fn verify(
@@ -131,7 +131,7 @@ impl ServerCertVerifier for PinningVerifier {
         match self.verify(end_entity, intermediates, server_name, now) {
             Ok(()) => Ok(ServerCertVerified::assertion()),
             Err(Error::InvalidCertificate(error)) => {
-                Err(Error::Other(OtherError(Arc::new(Rejected(self.explain(&error))))))
+                Err(Error::Other(OtherError(Arc::new(CertificateRejection(self.explain(&error))))))
             }
             Err(error) => Err(error),
         }

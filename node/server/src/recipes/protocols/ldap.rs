@@ -1,11 +1,11 @@
 //! The profile and the settings of LDAP apps.
 
 use serde_json::{Map, Value};
-use symbolon_core::apps::ldap::{AppNames, Place};
+use symbolon_core::apps::ldap::{AppNames, TreePosition};
 
 use super::{Connection, Format, NewApp, ProtocolSetup};
 use crate::recipes::FilledSetting;
-use crate::recipes::quote::{Syntax, Within};
+use crate::recipes::quote::{QuoteContext, Syntax};
 
 /// Where the settings expect the certificate of a private CA.
 const CA_FILE: &str = "/etc/ssl/symbolon-ca.pem";
@@ -83,7 +83,7 @@ fn file(place: &str, syntax: Syntax, text: String) -> FilledSetting {
 }
 
 fn shell(word: &str) -> String {
-    Syntax::Sh.quote(word, Within::Nothing)
+    Syntax::Sh.quote(word, QuoteContext::Nothing)
 }
 
 fn dovecot_string(text: &str) -> String {
@@ -119,17 +119,17 @@ impl<'a> Server<'a> {
         let fields = [
             ("Server URLs", self.urls.join(" ")),
             ("TLS", if self.uses_starttls { "StartTLS" } else { "LDAPS" }.to_owned()),
-            ("Bind DN", dn(Place::Service)),
+            ("Bind DN", dn(TreePosition::Service)),
             ("Bind password", self.secret.to_owned()),
-            ("Base DN", dn(Place::Base)),
-            ("User base DN", dn(Place::People)),
+            ("Base DN", dn(TreePosition::Base)),
+            ("User base DN", dn(TreePosition::People)),
             ("User filter", USERS.to_owned()),
             ("Username attribute", "uid".to_owned()),
             ("Display name attribute", "cn".to_owned()),
             ("Email attribute", "mail".to_owned()),
             ("Unique ID attribute", "entryUUID".to_owned()),
             ("Membership attribute", "memberOf".to_owned()),
-            ("Group base DN", dn(Place::Groups)),
+            ("Group base DN", dn(TreePosition::Groups)),
             ("Group filter", GROUPS.to_owned()),
             ("Group member attribute", "member".to_owned()),
         ];
@@ -143,9 +143,9 @@ impl<'a> Server<'a> {
             self.ca_file,
             if self.uses_starttls { " -ZZ" } else { "" },
             shell(&self.urls.join(" ")),
-            self.names.dn(&Place::Service),
+            self.names.dn(&TreePosition::Service),
             shell(self.secret),
-            self.names.dn(&Place::People),
+            self.names.dn(&TreePosition::People),
         );
         file("Shell", Syntax::Sh, text)
     }
@@ -159,9 +159,9 @@ impl<'a> Server<'a> {
             ("tls", if self.uses_starttls { "yes" } else { "no" }.to_owned()),
             ("tls_ca_cert_file", self.ca_file.to_owned()),
             ("tls_require_cert", "hard".to_owned()),
-            ("dn", self.names.dn(&Place::Service)),
+            ("dn", self.names.dn(&TreePosition::Service)),
             ("dnpass", dovecot_string(self.secret)),
-            ("base", self.names.dn(&Place::People)),
+            ("base", self.names.dn(&TreePosition::People)),
             ("auth_bind", "yes".to_owned()),
             ("pass_filter", filter.clone()),
             ("pass_attrs", "=user=%{ldap:uid}".to_owned()),
@@ -188,9 +188,9 @@ impl<'a> Server<'a> {
             ("ldap_starttls", if self.uses_starttls { "yes" } else { "no" }.to_owned()),
             ("ssl_client_ca_file", self.ca_file.to_owned()),
             ("ssl_client_require_valid_cert", "yes".to_owned()),
-            ("ldap_auth_dn", self.names.dn(&Place::Service)),
+            ("ldap_auth_dn", self.names.dn(&TreePosition::Service)),
             ("ldap_auth_dn_password", dovecot_string(&self.secret.replace("%{", "%%{"))),
-            ("ldap_base", self.names.dn(&Place::People)),
+            ("ldap_base", self.names.dn(&TreePosition::People)),
             ("filter", format!("(&{USERS}(|(uid=%{{user}})(mail=%{{user}})))")),
         ];
         let shared = shared.map(|(name, value)| format!("  {name} = {value}\n")).concat();
@@ -232,14 +232,14 @@ userdb ldap {{
             ("security-protocol", if self.uses_starttls { "StartTLS" } else { "LDAPS" }.to_owned()),
             ("host", host.to_owned()),
             ("port", port.to_string()),
-            ("bind-dn", self.names.dn(&Place::Service)),
+            ("bind-dn", self.names.dn(&TreePosition::Service)),
             ("bind-password", self.secret.to_owned()),
-            ("user-search-base", self.names.dn(&Place::People)),
+            ("user-search-base", self.names.dn(&TreePosition::People)),
             ("user-filter", format!("(&{USERS}(|(uid=%[1]s)(mail=%[1]s)))")),
             ("username-attribute", "uid".to_owned()),
             ("firstname-attribute", "cn".to_owned()),
             ("email-attribute", "mail".to_owned()),
-            ("group-search-base-dn", self.names.dn(&Place::Groups)),
+            ("group-search-base-dn", self.names.dn(&TreePosition::Groups)),
             ("group-member-attribute", "member".to_owned()),
             ("group-user-attribute", "dn".to_owned()),
             ("page-size", "500".to_owned()),

@@ -115,7 +115,7 @@ pub struct Connection<'a> {
     /// The name of one of the protocol's recipes.
     pub recipe: Option<&'a str>,
     /// The secret of an LDAP app or an MCP server. Once it cannot be shown again, this is
-    /// [`NO_SECRET`](super::values::NO_SECRET). It is empty for other apps.
+    /// [`SECRET_PLACEHOLDER`](super::values::SECRET_PLACEHOLDER). It is empty for other apps.
     pub secret: &'a str,
     /// The issuer URL, without a trailing slash.
     pub issuer: &'a str,

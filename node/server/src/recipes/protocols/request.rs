@@ -6,7 +6,7 @@ use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
 use super::{NewApp, ProtocolRecipe, ProtocolSetup, setup};
-use crate::recipes::wanted::origin;
+use crate::recipes::connect::origin;
 use crate::saml::REQUESTED_FIELDS;
 
 /// The input that holds a SAML service provider's metadata. It is converted to fields, and is not stored.

@@ -7,7 +7,7 @@ use symbolon_core::uri;
 use super::saml_recipes::{self, HOME};
 use super::{Connection, Format, NewApp, ProtocolRecipe, ProtocolSetup};
 use crate::recipes::quote::Syntax;
-use crate::recipes::{FilledSetting, Filling, Recipe};
+use crate::recipes::{FilledSetting, Recipe, RenderContext};
 use crate::saml::parse_metadata;
 
 const MELLON: &str = include_str!("../../../templates/saml/mellon.conf");
@@ -131,7 +131,7 @@ impl Parties<'_> {
             ("certificate.base64", &base64),
         ];
         let values = values.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        recipe.settings(&Filling { values, ..Filling::default() })
+        recipe.settings(&RenderContext { values, ..RenderContext::default() })
     }
 
     fn generic(&self) -> Vec<FilledSetting> {

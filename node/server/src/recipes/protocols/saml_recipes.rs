@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use crate::recipes::wanted::origin;
+use crate::recipes::connect::origin;
 use crate::recipes::{Recipe, Values, registrations};
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-saml.rs"));

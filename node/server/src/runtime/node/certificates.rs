@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::net::TcpListener;
 
-use super::{Node, NodeError, Setup};
+use super::{Node, NodeError, NodeSetup};
 use crate::config::Settings;
 use crate::net::server::{Server, listen};
 use crate::pki::acme::{AcmeCa, HTTP01_CONNECTIONS, Http01Responder, Renewer, watch_peers};
@@ -21,7 +21,7 @@ pub(super) struct Acme {
 }
 
 /// If ACME is enabled, reads its files, opens its port, and adds the stored certificate to the node's TLS ports.
-pub(super) async fn prepare_acme(settings: &Settings, setup: &mut Setup) -> Result<Option<Acme>, NodeError> {
+pub(super) async fn prepare_acme(settings: &Settings, setup: &mut NodeSetup) -> Result<Option<Acme>, NodeError> {
     if !settings.acme.enabled {
         return Ok(None);
     }
@@ -44,7 +44,7 @@ pub(super) async fn prepare_acme(settings: &Settings, setup: &mut Setup) -> Resu
 /// Starts the tasks, which end when the node stops.
 pub(super) fn maintain(node: &Node, acme: Option<Acme>, clock: Arc<dyn Clock>) {
     if let Some(serving) = node.tls.clone() {
-        task::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
+        task::spawn(certificate::monitor_certificate(serving, clock, node.stop.subscribe()));
     }
     let Some(Acme { state, ca, http }) = acme else { return };
     if let Some(listener) = http {

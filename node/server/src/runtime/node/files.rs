@@ -50,7 +50,7 @@ pub fn knows_its_peers(settings: &Settings) -> bool {
 
 /// Writes the cluster file again if it was lost. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
 /// written.
-pub(super) fn write_cluster_again(settings: &Settings, roster: &Roster) {
+pub(super) fn rewrite_cluster_file(settings: &Settings, roster: &Roster) {
     let Some(file) = ClusterFile::of(roster) else { return };
     let path = settings.cluster_file();
     match file.write(&path) {

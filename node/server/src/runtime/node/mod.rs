@@ -1,4 +1,5 @@
-//! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
+//! Starts a node from its settings and ports, and supervises it until it stops. The CLI, the tests and the simulator
+//! all use it.
 
 mod backups;
 mod certificates;
@@ -11,62 +12,62 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use symbolon_core::admin::Review;
+use symbolon_core::admin::RecoveryReview;
 use symbolon_core::config::Config;
-use symbolon_core::replica::{BootError, Doubt, Effects, IdentityKeys, Replica};
+use symbolon_core::replica::{BootError, ClusterKeyError, Effects, IdentityKeys, Replica};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 pub use self::files::{cluster, knows_its_peers, upstreams, users, users_with_warnings};
-use self::files::{create_data_dir, write_cluster_again};
+use self::files::{create_data_dir, rewrite_cluster_file};
 pub use self::reload::Reloader;
 use crate::cluster::cluster_file::ClusterFile;
-use crate::cluster::kubernetes::Interface;
-use crate::cluster::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
-use crate::cluster::members::Members;
+use crate::cluster::kubernetes::KubernetesClient;
+use crate::cluster::link::{Identity, LinkEndpoint, Links, MAX_HANDSHAKES, TlsSessions};
+use crate::cluster::members::PeerQueryClient;
 use crate::cluster::peer_http::HttpNet;
-use crate::config::{IssuerPlace, SecretError, Settings, UsersError, tell_of_admin_group};
+use crate::config::{IssuerLocation, SecretError, Settings, UsersError, warn_if_no_admin_group};
 use crate::crypto::identity::{self, IdentityError};
 use crate::crypto::provider as crypto;
 use crate::directory::{self, DirectoryError, Ldap};
-use crate::http::{Front, Responder};
+use crate::http::{HttpOptions, Responder};
 use crate::ldap::LdapServer;
-use crate::mail::{self, MailError, Smtp};
-use crate::net::callers::Callers;
+use crate::mail::{self, MailConfigError, Smtp};
+use crate::net::callers::TrustedProxies;
 use crate::net::dial::TcpDial;
 use crate::net::fetch::Fetcher;
 use crate::net::listeners::{HEALTH_CONNECTIONS, Listeners};
-use crate::net::server::{Listen, ListenError, Server, affordable, listen};
+use crate::net::server::{Listen, ListenError, Server, clamp_to_file_limit, listen};
 use crate::pki::certificate::CertificateFiles;
 use crate::pki::tls::{self, ServerTls, TlsError};
-use crate::runtime::blocking_pool::Threads;
+use crate::runtime::blocking_pool::WorkerPool;
 use crate::runtime::clock::{CryptoEntropy, SystemClock};
-use crate::runtime::driver::{Driver, End};
+use crate::runtime::driver::{Driver, ExitReason};
 use crate::runtime::failure_delay::FailureDelay;
-use crate::runtime::handle::{Handle, Input, QUEUE, Shared};
-use crate::runtime::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, StoreError, Unwatched};
+use crate::runtime::handle::{Handle, Input, QUEUE_CAPACITY, SharedState};
+use crate::runtime::ports::{BoxFuture, Mail, Net, NoopObserver, PodVerifier, Ports, Store, StoreError, StoreReport};
 use crate::runtime::shutdown::stopped;
 use crate::runtime::task;
 use crate::settings::{LiveSettings, NetworkConnector};
 use crate::setup::branding::{Branding, BrandingError};
 use crate::storage::recording::Recording;
 use crate::storage::store::SqliteStorage;
-use crate::telemetry::{Facts, Meters};
+use crate::telemetry::{FactLogger, Metrics};
 
 /// After a failure of the store, the next boot waits this long.
 const REBOOT_PAUSE: Duration = Duration::from_secs(1);
 /// Samples of histograms are sorted into buckets this often.
-const UPKEEP: Duration = Duration::from_secs(2);
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Why a node does not start, or ended.
+/// Why a node failed to start or stopped with an error.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     #[error("users.file: {0}")]
     Users(#[from] UsersError),
-    /// Certificates and keys.
+    /// A TLS certificate or key cannot be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// A file that the section `acme` names cannot be used.
@@ -81,7 +82,7 @@ pub enum NodeError {
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
-    Mail(#[from] MailError),
+    Mail(#[from] MailConfigError),
     #[error(transparent)]
     Listen(#[from] ListenError),
     #[error(transparent)]
@@ -91,18 +92,18 @@ pub enum NodeError {
     /// A problem with a file that records the node's cluster or its peers.
     #[error("node.identity_file: {path}: {doubt}", path = path.display())]
     Belonging {
-        /// Which.
+        /// The affected file.
         path: PathBuf,
-        doubt: Doubt,
+        doubt: ClusterKeyError,
     },
-    /// A file or directory.
+    /// A file or directory cannot be accessed.
     #[error("{key}: {path}: {source}", path = path.display())]
     Io {
         /// The configuration key that names the file.
         key: &'static str,
-        /// Which.
+        /// The affected path.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// Pods may join, but this node is not a pod itself, so it cannot verify their tokens at the API server.
@@ -114,8 +115,9 @@ pub enum NodeError {
 }
 
 impl NodeError {
-    /// Whether the data on disk is at fault: rows that cannot be read or contradict their digest, or a database with holes.
-    fn is_of_the_data(&self) -> bool {
+    /// Whether the stored data is at fault: rows are unreadable or do not match their digest, or the database file is
+    /// corrupt.
+    fn is_corruption(&self) -> bool {
         match self {
             NodeError::Boot(error) => matches!(error, BootError::Unsound | BootError::BadRow { .. }),
             NodeError::Store(error) => error.is_corrupt(),
@@ -128,15 +130,15 @@ impl NodeError {
 }
 
 pub struct Node {
-    /// Where it listens.
+    /// The address on which the node listens.
     pub address: SocketAddr,
-    /// The way to its replica.
+    /// The handle for reading the replica's state and sending it requests.
     pub handle: Handle,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
-    tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
+    mtls: Option<Arc<ArcSwap<ServerTls>>>,
     net: Arc<dyn Net>,
     /// The client for queries to the other cluster members.
-    pub members: Arc<Members>,
+    pub members: Arc<PeerQueryClient>,
     mail: Arc<dyn Mail>,
     settings: Arc<LiveSettings>,
     pub links: Option<Arc<Links>>,
@@ -145,12 +147,12 @@ pub struct Node {
     recording: Option<Arc<Recording>>,
 }
 
-/// The parts of a node, after all files were read.
-pub struct Setup {
+/// Everything that a node needs to start, after all files have been read.
+pub struct NodeSetup {
     /// Where its listener is bound.
     pub address: SocketAddr,
     pub keys: IdentityKeys,
-    /// What the replica is told.
+    /// The replica's configuration.
     pub config: Arc<Config>,
     /// The server's TLS configuration; `None` for plain HTTP.
     pub tls: Option<Arc<ServerTls>>,
@@ -161,18 +163,18 @@ pub struct Setup {
     /// The LDAP server, which may have no ports.
     pub ldap: LdapServer,
     /// The node's end of the replica link; without one, all frames go over HTTP.
-    pub link: Option<Port>,
-    /// Callers at one time.
+    pub link: Option<LinkEndpoint>,
+    /// The maximum number of concurrent connections per port.
     pub max_connections: usize,
-    /// The way that callers take.
-    pub callers: Callers,
+    /// The trusted load balancers and proxies.
+    pub callers: TrustedProxies,
     /// How often the disk is checked.
     pub scrub_interval: Duration,
     pub branding: Branding,
     /// The node's certificate files, with any CA by which it signs for other members; `None` without TLS.
     pub office: Option<CertificateFiles>,
-    /// Where its issuer is set.
-    pub issuer_place: IssuerPlace,
+    /// Where the issuer URL is configured.
+    pub issuer_place: IssuerLocation,
     /// The configuration from which the other fields were made, for showing and adopting its sections.
     pub settings: Option<Box<Settings>>,
 }
@@ -186,21 +188,26 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
     let directory = Ldap::of(&settings.directory)?;
     let pods = match settings.kubernetes_account.as_str() {
         "" => None,
-        account => Some(Interface::of_this_pod(account).map_err(NodeError::NoPod)?),
+        account => Some(KubernetesClient::of_this_pod(account).map_err(NodeError::NoPod)?),
     };
     Ok(Ports {
         net: Arc::new(HttpNet::new(Arc::new(TcpDial), trust)),
         storage: Arc::new(SqliteStorage::new(settings.database(), settings.peers_file(), clock.clone())),
         clock,
         entropy: Arc::new(CryptoEntropy(crypto.clone())),
-        blocking_pool: Arc::new(Threads::new(settings.password_hashes, crypto.clone(), fetcher, directory.clone())),
+        blocking_pool: Arc::new(WorkerPool::new(
+            settings.password_hashes,
+            crypto.clone(),
+            fetcher,
+            directory.clone(),
+        )),
         directory,
         mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
         connector: Arc::new(NetworkConnector::new(settings)),
-        kerberos: directory::kerberos::of_this_build(),
+        kerberos: directory::kerberos::implementation(),
         acceptor: directory::kerberos::acceptor(settings)?,
-        pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn Pods>),
-        observer: Arc::new(Unwatched),
+        pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn PodVerifier>),
+        observer: Arc::new(NoopObserver),
         crypto,
     })
 }
@@ -238,10 +245,10 @@ impl Node {
             Some(listeners) => listeners,
             None => Listeners::open(settings).await?,
         };
-        let for_clients = for_clients(settings).await?;
-        let link = link(settings, &mut ports, &keys).await?;
-        let max_connections = connections(settings, 1 + usize::from(for_clients.is_some()));
-        let mut setup = Setup {
+        let for_clients = open_mtls_port(settings).await?;
+        let link = open_link(settings, &mut ports, &keys).await?;
+        let max_connections = connection_limit(settings, 1 + usize::from(for_clients.is_some()));
+        let mut setup = NodeSetup {
             address: listeners.callers.local_addr().unwrap_or(settings.listen),
             keys,
             config: Arc::new(config),
@@ -270,22 +277,22 @@ impl Node {
             other => other,
         })?;
         if !has_cluster_file {
-            write_cluster_again(settings, &node.handle.view().roster);
+            rewrite_cluster_file(settings, &node.handle.view().roster);
         }
         certificates::maintain(&node, acme, clock);
         backups.start(&node);
         if let Some(directory) = directory {
             let (file, interval, stop) =
                 (settings.hosts_file(), settings.directory.nodes_interval, node.stop.subscribe());
-            task::spawn(directory::keep_asking(directory, node.handle.clone(), file, interval, stop));
+            task::spawn(directory::poll(directory, node.handle.clone(), file, interval, stop));
         }
-        Ok(node.recorded(recording))
+        Ok(node.with_recording(recording))
     }
 
     /// Attaches an event recording to the node. The recording ends when the node stops.
-    fn recorded(self, recording: Option<Arc<Recording>>) -> Node {
+    fn with_recording(self, recording: Option<Arc<Recording>>) -> Node {
         if let Some(recording) = recording.clone() {
-            task::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
+            task::spawn(recording.monitor_clocks(self.handle.clone(), self.stop.subscribe()));
         }
         Node { recording, ..self }
     }
@@ -294,23 +301,24 @@ impl Node {
     ///
     /// # Errors
     /// The store cannot be opened, or the replica refuses the stored data.
-    pub async fn start_on(listener: impl Listen, setup: Setup, mut ports: Ports) -> Result<Node, NodeError> {
-        let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
-        let Setup { callers, scrub_interval, branding, office, issuer_place, settings, ldap, .. } = setup;
+    pub async fn start_on(listener: impl Listen, setup: NodeSetup, mut ports: Ports) -> Result<Node, NodeError> {
+        let NodeSetup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } =
+            setup;
+        let NodeSetup { callers, scrub_interval, branding, office, issuer_place, settings, ldap, .. } = setup;
         let callers = Arc::new(callers);
-        let meters = Arc::new(Meters::default());
+        let meters = Arc::new(Metrics::default());
         let signer = keys.shared_signer();
-        let (identity, keys) = (keys.clone(), Keys(keys.to_bytes()));
+        let (identity, keys) = (keys.clone(), IdentityBytes(keys.to_bytes()));
         let incarnation = boot(&ports, &config, &keys).await?;
-        let shared = Arc::new(Shared::new(incarnation.replica.view(), Facts::new(&meters)));
+        let shared = Arc::new(SharedState::new(incarnation.replica.view(), FactLogger::new(&meters)));
         let (handle, inputs) = Handle::new(shared.clone());
         FailureDelay::install(&mut ports, &handle);
         let settings = LiveSettings::install(&mut ports, &handle, settings.as_deref(), &branding);
-        let members = Arc::new(Members::new(handle.clone(), &ports, &identity));
+        let members = Arc::new(PeerQueryClient::new(handle.clone(), &ports, &identity));
         let links = link.as_ref().map(|port| port.links.clone());
         let (tls, net) = (tls.map(|tls| Arc::new(ArcSwap::new(tls))), ports.net.clone());
         let stop = watch::Sender::new(false);
-        let front = Front {
+        let front = HttpOptions {
             meters: meters.clone(),
             branding,
             settings: settings.clone(),
@@ -331,31 +339,18 @@ impl Node {
             max_connections,
             callers: callers.clone(),
         });
-        let tls_for_clients = for_clients.as_ref().and_then(|server| server.tls.clone());
+        let mtls = for_clients.as_ref().and_then(|server| server.tls.clone());
         let for_health_checks = for_health_checks.map(|listener| health_server(listener, &responder));
         let ldap = ldap.run(responder.ldap_backend(), stop.subscribe());
-        let further = for_clients.into_iter().chain(for_health_checks).collect();
+        let extra = for_clients.into_iter().chain(for_health_checks).collect();
         let server =
             Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
-        let linking = keep_links(link, &handle, &meters, stop.subscribe());
+        let linking = maintain_links(link, &handle, &meters, stop.subscribe());
         let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
-        let services = Services { server: Box::pin(server.run(stop.subscribe())), further, ldap, linking, responder };
+        let services = Services { server: Box::pin(server.run(stop.subscribe())), extra, ldap, linking, responder };
         let running = supervisor.spawn(incarnation, inputs, services);
         let recording = None;
-        Ok(Node {
-            address,
-            handle,
-            tls,
-            tls_for_clients,
-            net,
-            members,
-            mail,
-            settings,
-            links,
-            stop,
-            running,
-            recording,
-        })
+        Ok(Node { address, handle, tls, mtls, net, members, mail, settings, links, stop, running, recording })
     }
 
     /// Asks the node to stop; [`Node::ended`] resolves once it has stopped.
@@ -368,7 +363,7 @@ impl Node {
         self.stop.clone()
     }
 
-    /// Waits for the end of the node: open requests answered, last writes on disk.
+    /// Waits until the node has stopped, with open requests answered and the last writes on disk.
     pub async fn ended(self) -> Result<(), NodeError> {
         let outcome = self.running.await;
         if let Some(recording) = self.recording {
@@ -392,35 +387,38 @@ fn replica_config(
 ) -> Result<Config, NodeError> {
     let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
     if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
-        return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
+        return Err(NodeError::Belonging { path: settings.peers_file(), doubt: ClusterKeyError::Alone });
     }
     let mut config = Config { upstreams: upstreams(settings)?, ..settings.replica(users(settings)?, cluster) };
     if let Some(hosts) = &mut config.directory_hosts {
         let path = settings.hosts_file();
-        *hosts =
-            directory::begin(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })?;
+        *hosts = directory::load_saved(&path).map_err(|source| NodeError::Io {
+            key: "node.identity_file",
+            path,
+            source,
+        })?;
     }
     Ok(config)
 }
 
 /// The connection limit for each of `ports` ports, reduced to fit the process's limit on open files.
-fn connections(settings: &Settings, ports: usize) -> usize {
+fn connection_limit(settings: &Settings, ports: usize) -> usize {
     let spare_files =
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     let spare_files = spare_files + settings.acme.http_listen.map_or(0, |_| crate::pki::acme::HTTP01_CONNECTIONS);
     let spare_files = spare_files + settings.ldap.ports() * settings.ldap.connections;
-    affordable(settings.connections * ports, spare_files) / ports
+    clamp_to_file_limit(settings.connections * ports, spare_files) / ports
 }
 
 /// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.
-async fn for_clients(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
+async fn open_mtls_port(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
     let Some(address) = settings.mtls_listen else { return Ok(None) };
     let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.authorities())?;
     Ok(Some((listen("mtls.listen", address).await?, tls)))
 }
 
-/// This node's end of the replica link. From now on, frames to peers take the links that are open.
-async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Result<Port, NodeError> {
+/// Opens this node's end of the replica link, and makes `ports.net` send frames over open links.
+async fn open_link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Result<LinkEndpoint, NodeError> {
     let links = Links::new(ports.net.clone(), settings.link.secrets()?);
     let listener = match settings.link.listen {
         Some(address) => Some(listen("link.listen", address).await?),
@@ -428,11 +426,16 @@ async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Re
     };
     ports.net = links.clone();
     let sessions = Arc::new(TlsSessions::new(listener, Identity::new(keys.shared_signer())));
-    Ok(Port { sessions, links, crypto: ports.crypto.clone() })
+    Ok(LinkEndpoint { sessions, links, crypto: ports.crypto.clone() })
 }
 
 /// Keeps the replica links open until the node stops. It resolves at once if the node has none.
-fn keep_links(link: Option<Port>, handle: &Handle, meters: &Arc<Meters>, stop: watch::Receiver<bool>) -> Pending<()> {
+fn maintain_links(
+    link: Option<LinkEndpoint>,
+    handle: &Handle,
+    meters: &Arc<Metrics>,
+    stop: watch::Receiver<bool>,
+) -> BoxFuture<()> {
     match link {
         Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop)),
         None => Box::pin(std::future::ready(())),
@@ -440,20 +443,20 @@ fn keep_links(link: Option<Port>, handle: &Handle, meters: &Arc<Meters>, stop: w
 }
 
 /// The identity as bytes, since every boot consumes the parsed keys.
-struct Keys(zeroize::Zeroizing<[u8; 128]>);
+struct IdentityBytes(zeroize::Zeroizing<[u8; 128]>);
 
 /// One incarnation of the replica, from boot to end.
 struct Incarnation {
     replica: Replica,
-    first: Effects,
+    boot_effects: Effects,
     store: Box<dyn Store>,
-    reports: mpsc::UnboundedReceiver<Report>,
+    reports: mpsc::UnboundedReceiver<StoreReport>,
 }
 
 /// Boots the replica from what is on disk. Damaged data is moved aside, and the replica then begins empty.
-async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
-    match begin(ports, config, keys).await {
-        Err(problem) if problem.is_of_the_data() => {
+async fn boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> Result<Incarnation, NodeError> {
+    match try_boot(ports, config, keys).await {
+        Err(problem) if problem.is_corruption() => {
             let lies = ports.storage.set_aside()?;
             tracing::error!(
                 %problem,
@@ -461,30 +464,30 @@ async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarn
                 "the database is damaged and was moved aside; starting with an empty database: the node recovers its \
                  data from its peers, and without peers you must restore a backup"
             );
-            begin(ports, config, keys).await
+            try_boot(ports, config, keys).await
         }
         outcome => outcome,
     }
 }
 
-async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
+async fn try_boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> Result<Incarnation, NodeError> {
     let (sender, reports) = mpsc::unbounded_channel();
     let (store, recovered) = ports.storage.open(sender)?;
     let keys = IdentityKeys::from_bytes(&ports.crypto, keys.0.as_slice()).expect("these bytes came from keys");
     let (seed, now, is_restored) = (ports.entropy.seed(), ports.clock.now(), recovered.is_restored());
     match Replica::boot(config.clone(), ports.crypto.clone(), keys, recovered, seed, now) {
-        Ok((replica, first)) => {
+        Ok((replica, boot_effects)) => {
             ports.observer.booted(&replica.view());
-            tell_of_admin_group(&replica.view());
+            warn_if_no_admin_group(&replica.view());
             if is_restored && replica.view().pinned.is_empty() {
-                let Review { administrators, providers } = Review::of(&replica.view());
+                let RecoveryReview { administrators, providers } = RecoveryReview::of(&replica.view());
                 tracing::warn!(
                     ?administrators,
                     ?providers,
                     "review these administrators and providers: changes made after the backup are lost"
                 );
             }
-            Ok(Incarnation { replica, first, store, reports })
+            Ok(Incarnation { replica, boot_effects, store, reports })
         }
         Err(error) => {
             store.close().await;
@@ -496,32 +499,32 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incar
 /// The tasks that a node runs beside its driver.
 struct Services {
     /// Serves `http.listen` until the node stops.
-    server: Pending<()>,
+    server: BoxFuture<()>,
     /// The servers for clients with certificates and for health checks.
-    further: Vec<Server<Arc<TcpListener>>>,
+    extra: Vec<Server<Arc<TcpListener>>>,
     /// Serves LDAP until the node stops.
-    ldap: Pending<()>,
+    ldap: BoxFuture<()>,
     /// Keeps the replica links open until the node stops.
-    linking: Pending<()>,
+    linking: BoxFuture<()>,
     responder: Responder,
 }
 
-/// Keeps a node going: drives its replica, and boots it anew when the disk failed.
+/// Drives the node's replica, and reboots it after a storage failure.
 struct Supervisor {
     ports: Ports,
-    keys: Keys,
-    shared: Arc<Shared>,
+    keys: IdentityBytes,
+    shared: Arc<SharedState>,
     scrub_interval: Duration,
-    meters: Arc<Meters>,
+    meters: Arc<Metrics>,
     stop: watch::Sender<bool>,
 }
 
 /// Drains the input queue while no replica runs. Inputs that await an answer are dropped, which signals the failure to
 /// their callers. Never returns.
-async fn turn_away(inputs: &mut mpsc::Receiver<Input>, kept: &mut Vec<Input>) {
+async fn drain_inputs(inputs: &mut mpsc::Receiver<Input>, deferred: &mut Vec<Input>) {
     while let Some(input) = inputs.recv().await {
-        if !input.is_awaited() && kept.len() < QUEUE {
-            kept.push(input);
+        if !input.is_awaited() && deferred.len() < QUEUE_CAPACITY {
+            deferred.push(input);
         }
     }
     std::future::pending().await
@@ -544,7 +547,7 @@ impl Supervisor {
         inputs: mpsc::Receiver<Input>,
         services: Services,
     ) -> Result<(), NodeError> {
-        let Services { server, further, ldap, linking, responder } = services;
+        let Services { server, extra, ldap, linking, responder } = services;
         let meters = self.meters.clone();
         let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
@@ -553,12 +556,12 @@ impl Supervisor {
         let notifying = async {
             _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().keep_notifying_users())
         };
-        let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
-        let serving = async { drop(tokio::join!(server, further.join_all(), ldap, linking)) };
+        let extra: JoinSet<()> = extra.into_iter().map(|server| server.run(stop.subscribe())).collect();
+        let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, linking)) };
         let shared = self.shared.clone();
         let upkeep = async {
             loop {
-                tokio::time::sleep(UPKEEP).await;
+                tokio::time::sleep(UPKEEP_INTERVAL).await;
                 meters.upkeep();
                 shared.facts.upkeep(tokio::time::Instant::now());
             }
@@ -592,27 +595,27 @@ impl Supervisor {
         mut inputs: mpsc::Receiver<Input>,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), NodeError> {
-        let (mut kept, mut missed) = (Vec::new(), 0);
+        let (mut deferred, mut missed) = (Vec::new(), 0);
         loop {
-            let Incarnation { replica, first, store, reports } = incarnation;
+            let Incarnation { replica, boot_effects, store, reports } = incarnation;
             let driver =
                 Driver::new(replica, store, reports, self.ports.clone(), self.shared.clone(), self.scrub_interval);
-            match driver.after_fault(kept, missed).run(first, &mut inputs, &mut stop).await {
-                End::Stopped => return Ok(()),
-                End::Superseded => return Err(NodeError::Superseded),
-                End::Unsound => {
+            match driver.after_fault(deferred, missed).run(boot_effects, &mut inputs, &mut stop).await {
+                ExitReason::Stopped => return Ok(()),
+                ExitReason::Superseded => return Err(NodeError::Superseded),
+                ExitReason::Unsound => {
                     self.ports.storage.set_aside()?;
                 }
-                End::StoreFailed(_) => {}
+                ExitReason::StoreFailed(_) => {}
             }
             self.shared.set_down(true);
-            kept = Vec::new();
+            deferred = Vec::new();
             incarnation = loop {
                 tokio::select! {
                     biased;
                     () = stopped(&mut stop) => return Ok(()),
                     () = tokio::time::sleep(REBOOT_PAUSE) => {}
-                    () = turn_away(&mut inputs, &mut kept) => {}
+                    () = drain_inputs(&mut inputs, &mut deferred) => {}
                 }
                 match boot(&self.ports, &self.shared.config(), &self.keys).await {
                     Ok(incarnation) => break incarnation,
@@ -623,3 +626,7 @@ impl Supervisor {
         }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::NodeSetup as Setup;

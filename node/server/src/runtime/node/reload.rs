@@ -11,7 +11,7 @@ use symbolon_core::config::{Config, StaticUser};
 
 use super::{Node, NodeError, cluster, users};
 use crate::cluster::link::Links;
-use crate::cluster::members::Members;
+use crate::cluster::members::PeerQueryClient;
 use crate::config::Settings;
 use crate::mail;
 use crate::pki::authority;
@@ -25,16 +25,16 @@ use crate::settings::LiveSettings;
 pub struct Reloader {
     settings: Settings,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
-    tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
+    mtls: Option<Arc<ArcSwap<ServerTls>>>,
     net: Arc<dyn Net>,
     mail: Arc<dyn Mail>,
     live: Arc<LiveSettings>,
     links: Option<Arc<Links>>,
     handle: Handle,
-    members: Arc<Members>,
+    members: Arc<PeerQueryClient>,
     renewal: Renewal,
     /// The hashes of the certificate, key and revocation files at the last check.
-    seen: FileHashes,
+    last_hashes: FileHashes,
 }
 
 /// The hashes of the certificate, key and revocation files; `None` for a file that could not be read.
@@ -54,10 +54,10 @@ impl Node {
     /// The reloader of this node, which was started with `settings`.
     pub fn reloader(&self, settings: Settings) -> Reloader {
         Reloader {
-            seen: FileHashes::now(&settings),
+            last_hashes: FileHashes::now(&settings),
             settings,
             tls: self.tls.clone(),
-            tls_for_clients: self.tls_for_clients.clone(),
+            mtls: self.mtls.clone(),
             net: self.net.clone(),
             mail: self.mail.clone(),
             live: self.settings.clone(),
@@ -70,9 +70,8 @@ impl Node {
 }
 
 impl Reloader {
-    /// Waits until a file of certificates, keys or revocations has changed, and reloads them all. The files are checked
-    /// at the interval `every`, and more often at first. A certificate that an authority of this cluster signed is
-    /// renewed in time.
+    /// Waits until a certificate, key or CRL file changes, and reloads them all. The files are checked at the
+    /// interval `every`, and more often at first. Meanwhile, a certificate from the cluster CA is renewed when due.
     ///
     /// # Errors
     /// The files cannot be used, or do not belong together. The former certificate stays in use until the files change
@@ -80,10 +79,10 @@ impl Reloader {
     pub async fn renewed(&mut self, every: Duration) -> Result<(), TlsError> {
         loop {
             if self.tls.is_some() {
-                self.renewal.look(&self.settings, &self.members).await;
-                let seen = FileHashes::now(&self.settings);
-                if seen != self.seen {
-                    self.seen = seen;
+                self.renewal.renew_if_due(&self.settings, &self.members).await;
+                let hashes = FileHashes::now(&self.settings);
+                if hashes != self.last_hashes {
+                    self.last_hashes = hashes;
                     return self.serve_certificates(&self.settings);
                 }
             }
@@ -95,12 +94,12 @@ impl Reloader {
     fn serve_certificates(&self, settings: &Settings) -> Result<(), TlsError> {
         let (cert, key) = (&settings.tls_cert, &settings.tls_key);
         let fresh = self.tls.as_ref().map(|_| tls::server_of(settings)).transpose()?;
-        if let Some(serving) = &self.tls_for_clients {
-            serving.store(tls::server_for_clients((cert, key), settings.authorities())?.with_acme(self.acme()));
+        if let Some(tls) = &self.mtls {
+            tls.store(tls::server_for_clients((cert, key), settings.authorities())?.with_acme(self.acme()));
         }
         // From here on nothing can fail.
-        if let (Some(serving), Some(fresh)) = (&self.tls, fresh) {
-            serving.store(fresh.with_acme(self.acme()));
+        if let (Some(tls), Some(fresh)) = (&self.tls, fresh) {
+            tls.store(fresh.with_acme(self.acme()));
         }
         Ok(())
     }
@@ -115,15 +114,15 @@ impl Reloader {
     /// # Errors
     /// A file cannot be used. Nothing has changed then.
     pub async fn reload(&mut self, new: &Settings) -> Result<Vec<&'static str>, NodeError> {
-        let (settings, kept) = self.settings.reloaded(new);
+        let (settings, needs_restart) = self.settings.reloaded(new);
         let config = settings.replica(users(&settings)?, cluster(&settings)?);
         let config = Config { upstreams: super::upstreams(&settings)?, ..config };
         let secrets = settings.link.secrets()?;
         let mail = mail::SmtpRelay::of(&settings)?;
         let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
-        let seen = FileHashes::now(&settings);
+        let hashes = FileHashes::now(&settings);
         self.serve_certificates(&settings)?;
-        self.seen = seen;
+        self.last_hashes = hashes;
         if let Some(acme) = self.acme() {
             acme.wake.notify_one();
         }
@@ -144,7 +143,7 @@ impl Reloader {
         let with_hosts = |before: &Config| Config { directory_hosts: before.directory_hosts.clone(), ..config };
         self.handle.reconfigure(with_hosts).await;
         self.settings = settings;
-        Ok(kept)
+        Ok(needs_restart)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Pending;
+use super::BoxFuture;
 
 /// Verifies tickets with the keys of the issuer's HTTP service. It need not detect replays, because the core does.
 pub trait Acceptor: Send + Sync {
@@ -10,7 +10,7 @@ pub trait Acceptor: Send + Sync {
     fn has_keys(&self) -> bool;
 
     /// Verifies a token of the GSS-API's Kerberos mechanism.
-    fn verify(&self, token: Vec<u8>) -> Pending<Result<VerifiedTicket, AcceptError>>;
+    fn verify(&self, token: Vec<u8>) -> BoxFuture<Result<VerifiedTicket, AcceptError>>;
 }
 
 /// A valid ticket with a valid authenticator.

@@ -5,11 +5,11 @@
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LinePosition {
     pub(crate) time_ms: i64,
-    tie: Tie,
+    tie: TieBreaker,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Tie {
+enum TieBreaker {
     Replicated(String),
     Local(i64),
 }
@@ -18,7 +18,7 @@ impl LinePosition {
     pub(crate) fn new(time_ms: i64, entry_id: Option<&str>, id: i64) -> LinePosition {
         LinePosition {
             time_ms,
-            tie: entry_id.map_or(Tie::Local(id), |entry_id| Tie::Replicated(entry_id.to_owned())),
+            tie: entry_id.map_or(TieBreaker::Local(id), |entry_id| TieBreaker::Replicated(entry_id.to_owned())),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::{Directory, Pending, Relay};
+use super::{BoxFuture, Directory, Relay};
 use crate::config::{DirectorySettings, MailSettings};
 
 /// Creates clients without connecting. `Ok(None)` selects the node's own port instead.
@@ -14,7 +14,7 @@ pub trait Connector: Send + Sync {
     }
 
     /// The IP addresses of a host; none if the name cannot be resolved.
-    fn resolve(&self, _host: &str) -> Pending<Vec<IpAddr>> {
+    fn resolve(&self, _host: &str) -> BoxFuture<Vec<IpAddr>> {
         Box::pin(std::future::ready(Vec::new()))
     }
 

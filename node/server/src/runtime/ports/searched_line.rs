@@ -7,13 +7,13 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use symbolon_core::mutants::{self, Mutant};
 
-use super::{Authors, BY_SUBJECT, Past, SUPPRESSED_REFUSALS};
+use super::{AUTHENTICATING_ACTIONS, AuditSearch, OriginFilter, SUPPRESSED_REFUSALS};
 
 /// The actions that record a gap in a node's log, or its handover.
 const MARKERS: [&str; 5] =
     ["evict_audit_entries", "restore_backup", "lose_database", "detect_rollback", "hand_over_audit_log"];
 
-/// The actions in [`BY_SUBJECT`] whose subject is a client.
+/// The actions in [`AUTHENTICATING_ACTIONS`] whose subject is a client.
 const CLIENT_ACTIONS: [&str; 4] = ["token", "push_request", "introspect", "revoke"];
 
 /// The administrative actions whose entries may list no changed record.
@@ -24,7 +24,7 @@ const UNLISTED_CHANGES: &str = "end_everything end_session end_sessions found_cl
 /// An audit entry, borrowed from its JSON.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct SearchedLine<'a> {
+pub(crate) struct SearchableEntry<'a> {
     #[serde(borrow)]
     pub(crate) actor: Cow<'a, str>,
     #[serde(borrow)]
@@ -73,14 +73,14 @@ pub(crate) enum LineKind {
     Replicated,
 }
 
-impl SearchedLine<'_> {
+impl SearchableEntry<'_> {
     /// Parses an entry. A damaged one has no fields, so only an unfiltered search finds it.
-    pub(crate) fn parse(json: &[u8]) -> SearchedLine<'_> {
+    pub(crate) fn parse(json: &[u8]) -> SearchableEntry<'_> {
         serde_json::from_slice(json).unwrap_or_default()
     }
 
-    pub(crate) fn of(line: &Value) -> SearchedLine<'_> {
-        SearchedLine::deserialize(line).unwrap_or_default()
+    pub(crate) fn of(line: &Value) -> SearchableEntry<'_> {
+        SearchableEntry::deserialize(line).unwrap_or_default()
     }
 
     pub(crate) fn kind(&self) -> LineKind {
@@ -146,7 +146,7 @@ impl SearchedLine<'_> {
 
     /// The name as which an anonymous caller authenticated in this very action, such as a sign-in.
     pub(crate) fn proven_caller(&self) -> Option<&str> {
-        let authenticates = self.session.is_some() || BY_SUBJECT.contains(&&*self.action);
+        let authenticates = self.session.is_some() || AUTHENTICATING_ACTIONS.contains(&&*self.action);
         (authenticates && self.actor.starts_with("anonymous ") && self.refused.is_none()).then_some(&*self.subject)
     }
 
@@ -164,43 +164,43 @@ impl SearchedLine<'_> {
     }
 
     /// The time by which a search orders this entry, which was stored at `at_ms`.
-    pub(crate) fn time_ms(&self, at_ms: i64, past: &Past) -> i64 {
-        self.written_ms.filter(|_| matches!(past.authors, Authors::Others(_))).unwrap_or(at_ms)
+    pub(crate) fn time_ms(&self, at_ms: i64, query: &AuditSearch) -> i64 {
+        self.written_ms.filter(|_| matches!(query.authors, OriginFilter::Others(_))).unwrap_or(at_ms)
     }
 
-    /// Whether this entry, which was stored at `at_ms`, matches a search. The caller checks [`Past::before`].
-    pub(crate) fn matches(&self, at_ms: i64, past: &Past) -> bool {
-        let author = self.node.as_ref().filter(|_| !(past.replicated && self.entry_id.is_some()));
-        let has_author = match &past.authors {
-            Authors::All => true,
-            Authors::This => author.is_none(),
-            Authors::Others(known) => author.is_some_and(|node| !known.contains(node)),
+    /// Whether this entry, which was stored at `at_ms`, matches a search. The caller checks [`AuditSearch::before`].
+    pub(crate) fn matches(&self, at_ms: i64, query: &AuditSearch) -> bool {
+        let author = self.node.as_ref().filter(|_| !(query.replicated && self.entry_id.is_some()));
+        let has_author = match &query.authors {
+            OriginFilter::All => true,
+            OriginFilter::This => author.is_none(),
+            OriginFilter::Others(known) => author.is_some_and(|node| !known.contains(node)),
         };
-        let time_ms = self.time_ms(at_ms, past);
+        let time_ms = self.time_ms(at_ms, query);
         has_author
-            && (if past.by_time { time_ms } else { at_ms }) >= past.since_ms
-            && past.until_ms.is_none_or(|until| time_ms <= until)
-            && (!past.failures || self.is_failure())
-            && (!past.markers || self.is_marker())
-            && past.alias.as_deref().is_none_or(|wanted| self.renames().any(|(_, alias)| alias == wanted))
-            && (past.actor.is_none() || self.has_actor(past))
-            && (past.subject.is_none() || self.has_subject(past))
-            && (past.users.is_empty() || self.involves(&past.users, &past.accounts))
+            && (if query.by_time { time_ms } else { at_ms }) >= query.since_ms
+            && query.until_ms.is_none_or(|until| time_ms <= until)
+            && (!query.failures || self.is_failure())
+            && (!query.markers || self.is_marker())
+            && query.alias.as_deref().is_none_or(|wanted| self.renames().any(|(_, alias)| alias == wanted))
+            && (query.actor.is_none() || self.has_actor(query))
+            && (query.subject.is_none() || self.has_subject(query))
+            && (query.users.is_empty() || self.involves(&query.users, &query.accounts))
     }
 
-    fn has_actor(&self, past: &Past) -> bool {
-        past.actor.as_deref() == Some(&*self.actor)
-            || self.proven_caller().is_some_and(|name| past.proven.as_deref() == Some(name))
+    fn has_actor(&self, query: &AuditSearch) -> bool {
+        query.actor.as_deref() == Some(&*self.actor)
+            || self.proven_caller().is_some_and(|name| query.proven.as_deref() == Some(name))
             || self.acting_user().is_some_and(|user| {
-                past.actor_users.iter().any(|wanted| wanted == user) && self.is_account(user, &past.accounts)
+                query.actor_users.iter().any(|wanted| wanted == user) && self.is_account(user, &query.accounts)
             })
     }
 
-    fn has_subject(&self, past: &Past) -> bool {
+    fn has_subject(&self, query: &AuditSearch) -> bool {
         let is_about = |text: &str| self.topics().any(|topic| topic.contains(text)) || self.names().contains(&text);
-        past.subject.iter().chain(&past.also).any(|text| is_about(text))
-            || past.acting.as_deref() == Some(&*self.actor)
-            || self.involves(&past.subject_users, &past.accounts)
+        query.subject.iter().chain(&query.also).any(|text| is_about(text))
+            || query.acting.as_deref() == Some(&*self.actor)
+            || self.involves(&query.subject_users, &query.accounts)
     }
 
     /// Whether the entry is by or about one of these users.

@@ -6,7 +6,7 @@
 use xml::attribute::OwnedAttribute;
 use xml::reader::{ParserConfig, XmlEvent};
 
-use super::{Logo, picture};
+use super::{Logo, detect_media_type};
 
 const SVG: &str = "image/svg+xml";
 /// Elements that run code or embed a document.
@@ -32,7 +32,7 @@ impl Logo {
         if text.contains("<!ENTITY") {
             return Err("the SVG image declares entities: export it as plain SVG, or use a PNG image".into());
         }
-        let content_type = picture(bytes).ok_or("the file must be a PNG, JPEG, WebP or SVG image")?;
+        let content_type = detect_media_type(bytes).ok_or("the file must be a PNG, JPEG, WebP or SVG image")?;
         if content_type == SVG {
             check_svg(text)?;
         }
@@ -48,7 +48,7 @@ impl Logo {
 fn check_svg(text: &str) -> Result<(), String> {
     // Browsers apply the default attributes of a document type declaration, and this parser ignores them.
     if text.contains("<!ATTLIST") {
-        return Err(active("ATTLIST"));
+        return Err(active_content_error("ATTLIST"));
     }
     let config = ParserConfig::new().cdata_to_characters(true).allow_multiple_root_elements(false);
     // The text of all style elements is checked together, since comments and child elements can split it.
@@ -64,10 +64,10 @@ fn check_svg(text: &str) -> Result<(), String> {
                 }
                 let is_active = ACTIVE_ELEMENTS.iter().any(|known| known.eq_ignore_ascii_case(&name.local_name));
                 if is_active || name.namespace.as_deref() == Some(HTML_NAMESPACE) {
-                    return Err(active(&name.local_name));
+                    return Err(active_content_error(&name.local_name));
                 }
                 if style_depth > 0 && name.local_name != "style" {
-                    return Err(active(&name.local_name));
+                    return Err(active_content_error(&name.local_name));
                 }
                 style_depth += usize::from(name.local_name == "style");
                 attributes.iter().try_for_each(check_attribute)?;
@@ -77,7 +77,9 @@ fn check_svg(text: &str) -> Result<(), String> {
                 style_depth = style_depth.saturating_sub(1);
             }
             XmlEvent::Characters(text) if style_depth > 0 => css.push_str(&text),
-            XmlEvent::ProcessingInstruction { name, .. } if name == "xml-stylesheet" => return Err(external(&name)),
+            XmlEvent::ProcessingInstruction { name, .. } if name == "xml-stylesheet" => {
+                return Err(external_reference_error(&name));
+            }
             _ => {}
         }
     }
@@ -90,11 +92,11 @@ fn check_attribute(attribute: &OwnedAttribute) -> Result<(), String> {
     // Editors store metadata, such as file names, in attributes of their own namespaces.
     let is_metadata = attribute.name.namespace.is_some();
     match name {
-        "href" | "src" | "base" if !is_internal(value) => Err(external(name)),
+        "href" | "src" | "base" if !is_internal(value) => Err(external_reference_error(name)),
         // An animation could replace a reference or set a handler.
-        "attributeName" if value.ends_with("href") || is_handler(value) => Err(active(value)),
+        "attributeName" if value.ends_with("href") || is_handler(value) => Err(active_content_error(value)),
         _ if is_metadata => Ok(()),
-        _ if is_handler(name) => Err(active(name)),
+        _ if is_handler(name) => Err(active_content_error(name)),
         _ if name == "style" || value.contains('(') => check_css(name, value),
         _ => Ok(()),
     }
@@ -105,7 +107,7 @@ fn check_css(place: &str, css: &str) -> Result<(), String> {
     let css = css.to_ascii_lowercase();
     let mut targets = css.split("url(").skip(1).map(|rest| rest.trim_start().trim_start_matches(['"', '\'']));
     match ["\\", "@import", "image-set("].iter().any(|word| css.contains(word)) || !targets.all(is_internal) {
-        true => Err(external(place)),
+        true => Err(external_reference_error(place)),
         false => Ok(()),
     }
 }
@@ -114,10 +116,10 @@ fn is_internal(reference: &str) -> bool {
     reference.starts_with('#') || EMBEDDED.iter().any(|prefix| reference.starts_with(prefix))
 }
 
-fn active(name: &str) -> String {
+fn active_content_error(name: &str) -> String {
     format!("the SVG image contains active content ({name}): remove it, or use a PNG image")
 }
 
-fn external(name: &str) -> String {
+fn external_reference_error(name: &str) -> String {
     format!("the SVG image refers to an external resource ({name}): embed or remove it, or use a PNG image")
 }

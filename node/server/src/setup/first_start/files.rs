@@ -11,21 +11,21 @@ use rcgen::KeyPair;
 use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
-use super::{CONFIG, Environment, PendingSetup, link, told};
-use crate::config::options::{self, Given};
+use super::{CONFIG, Environment, PendingSetup, format_problems, link};
+use crate::config::options::{self, OptionValue};
 use crate::config::{self, Settings};
 use crate::crypto::identity::{self, write_new, write_over};
 use crate::net::urls::origin_of;
 use crate::pki::acme::AcmeSection;
-use crate::pki::authority::{Authority, KEY, hosts};
+use crate::pki::authority::{CertificateAuthority, KEY, hosts};
 use crate::runtime::clock::SystemClock;
 use crate::runtime::ports::Clock as _;
-use crate::setup::new_node::{Basics, NO_USERS, Pems, first_validity, users_toml};
+use crate::setup::new_node::{InitialConfig, NO_USERS, TlsFiles, first_validity, users_toml};
 
-/// Where files are written aside.
-const ASIDE: &str = "setup.new";
+/// The staging directory, while its files are being written.
+const STAGING_DIR: &str = "setup.new";
 /// The directory with the files of a new node, once all of them are complete.
-pub(super) const DONE: &str = "setup.done";
+pub(super) const COMMITTED_DIR: &str = "setup.done";
 
 /// Where the users of a new node come from.
 pub(super) enum UserSource<'a> {
@@ -39,37 +39,37 @@ pub(super) enum UserSource<'a> {
     Invited { cluster: &'a str, invitation: &'a str },
 }
 
-fn at(path: &Path) -> impl Fn(io::Error) -> String {
+fn path_error(path: &Path) -> impl Fn(io::Error) -> String {
     let path = path.display().to_string();
     move |problem| format!("{path}: {problem}")
 }
 
 impl PendingSetup {
-    /// Makes a certificate for development, unless there is one or the configuration names another. Returns true if the node has a certificate for
-    /// development.
+    /// Creates a cluster CA and a server certificate, unless a certificate exists or the configuration names another
+    /// path. Returns true if the node uses its own CA.
     pub(super) fn make_certificate(&self) -> Result<bool, String> {
         let (tls, Settings { tls_cert, tls_key, .. }) = (self.dir.join("tls"), &self.settings);
-        let are_usual = *tls_cert == tls.join("server.pem") && *tls_key == tls.join("server.key");
-        if !are_usual || tls_cert.exists() || tls_key.exists() {
-            return Ok(are_usual && tls.join(KEY).exists());
+        let are_default = *tls_cert == tls.join("server.pem") && *tls_key == tls.join("server.key");
+        if !are_default || tls_cert.exists() || tls_key.exists() {
+            return Ok(are_default && tls.join(KEY).exists());
         }
         let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
-        let ca = Authority::generate_at(SystemClock::default().now().wall).map_err(failed)?;
-        let pems = Pems::make(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
-        let aside = self.dir.join("tls.new");
-        anew(&aside).map_err(at(&aside))?;
+        let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?;
+        let pems = TlsFiles::make(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
+        let staging = self.dir.join("tls.new");
+        recreate_dir(&staging).map_err(path_error(&staging))?;
         pems.files().into_iter().try_for_each(|(name, text, mode)| {
-            write_new(&aside.join(name), text.as_bytes(), mode).map_err(at(&aside))
+            write_new(&staging.join(name), text.as_bytes(), mode).map_err(path_error(&staging))
         })?;
-        fs::set_permissions(&aside, fs::Permissions::from_mode(0o755)).map_err(at(&aside))?;
+        fs::set_permissions(&staging, fs::Permissions::from_mode(0o755)).map_err(path_error(&staging))?;
         // The rename also replaces an empty directory, but never one with content.
-        fs::rename(&aside, &tls).map_err(at(&tls))?;
+        fs::rename(&staging, &tls).map_err(path_error(&tls))?;
         Ok(true)
     }
 
-    /// Makes the node.
-    pub(super) fn make(&self, origin: UserSource<'_>, issuer: &str) -> Result<(), String> {
-        if self.dir.join(DONE).exists() {
+    /// Stages the new node's files, commits them, and moves them into place.
+    pub(super) fn create_node(&self, origin: UserSource<'_>, issuer: &str) -> Result<(), String> {
+        if self.dir.join(COMMITTED_DIR).exists() {
             // An earlier attempt made the node, but could not move its files to their places.
             return install(&self.dir, &self.environment);
         }
@@ -87,14 +87,16 @@ impl PendingSetup {
         }
         let settings = match self.has_config {
             true => self.settings.clone(),
-            false => config::parse(&self.dir.join(CONFIG), &config, self.environment.clone()).map_err(told)?,
+            false => {
+                config::parse(&self.dir.join(CONFIG), &config, self.environment.clone()).map_err(format_problems)?
+            }
         };
-        let aside = self.dir.join(ASIDE);
-        anew(&aside).map_err(at(&aside))?;
+        let staging = self.dir.join(STAGING_DIR);
+        recreate_dir(&staging).map_err(path_error(&staging))?;
         let write = |name: &str, text: &str, mode: u32| {
-            write_new(&aside.join(name), text.as_bytes(), mode).map_err(at(&aside.join(name)))
+            write_new(&staging.join(name), text.as_bytes(), mode).map_err(path_error(&staging.join(name)))
         };
-        identity::create(&aside.join("identity.key"), &IdentityKeys::generate(&self.crypto))
+        identity::create(&staging.join("identity.key"), &IdentityKeys::generate(&self.crypto))
             .map_err(|e| e.to_string())?;
         match origin {
             UserSource::Administrator { name, hash, .. } => write("users.toml", &users_toml(name, hash), 0o600)?,
@@ -109,8 +111,9 @@ impl PendingSetup {
         if let Some(certificate) = self.certificate_for(&settings)? {
             write("server.pem", &certificate, 0o644)?;
         }
-        fs::rename(&aside, self.dir.join(DONE)).map_err(at(&aside))?;
-        fs::File::open(&self.dir).and_then(|dir| dir.sync_all()).map_err(at(&self.dir))?;
+        // This rename is the commit point: after it, the next start completes an interrupted setup.
+        fs::rename(&staging, self.dir.join(COMMITTED_DIR)).map_err(path_error(&staging))?;
+        fs::File::open(&self.dir).and_then(|dir| dir.sync_all()).map_err(path_error(&self.dir))?;
         install(&self.dir, &self.environment)
     }
 
@@ -119,16 +122,16 @@ impl PendingSetup {
     fn config(&self, cluster: &str, issuer: &str, joins: bool) -> String {
         let Settings { node_name, listen, address, .. } = &self.settings;
         // A lone node is reached at the origin of the issuer. A node that joins needs an address of its own.
-        let of_issuer = origin_of(issuer);
-        let address = match self.gives("http.address") {
+        let issuer_origin = origin_of(issuer);
+        let address = match self.is_set("http.address") {
             true => Some(&**address),
-            false => (listen.ip().is_unspecified() && !joins).then_some(&*of_issuer),
+            false => (listen.ip().is_unspecified() && !joins).then_some(&*issuer_origin),
         };
         let http = http_lines(&self.settings);
-        Basics { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }.text()
+        InitialConfig { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }.text()
     }
 
-    /// A new certificate for development, if the present one does not cover all hosts of the node.
+    /// A new certificate from the node's own CA, if the current one does not cover all of the node's hosts.
     fn certificate_for(&self, settings: &Settings) -> Result<Option<String>, String> {
         let (tls, known) = (self.dir.join("tls"), hosts(&self.settings));
         let is_ours = settings.tls_cert == tls.join("server.pem") && tls.join(KEY).exists();
@@ -136,9 +139,9 @@ impl PendingSetup {
             return Ok(None);
         }
         let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
-        let key = Zeroizing::new(fs::read_to_string(&settings.tls_key).map_err(at(&settings.tls_key))?);
+        let key = Zeroizing::new(fs::read_to_string(&settings.tls_key).map_err(path_error(&settings.tls_key))?);
         let pair = KeyPair::from_pem(&key).map_err(failed)?;
-        let ca = Authority::read(&tls)?;
+        let ca = CertificateAuthority::read(&tls)?;
         ca.issue(&settings.node_name, hosts(settings), &pair, first_validity()).map(Some).map_err(failed)
     }
 }
@@ -150,10 +153,10 @@ fn http_lines(settings: &Settings) -> String {
         let given = settings.given.get(option.key)?;
         let default = option.default.and_then(|default| option.kind.parse(default).ok());
         let value = match given {
-            Given::Text(text) => toml::Value::String(text.clone()),
-            Given::Flag(flag) => toml::Value::Boolean(*flag),
-            Given::Number(number) => toml::Value::Integer(i64::try_from(*number).ok()?),
-            Given::List(items) => toml::Value::from(items.clone()),
+            OptionValue::Text(text) => toml::Value::String(text.clone()),
+            OptionValue::Flag(flag) => toml::Value::Boolean(*flag),
+            OptionValue::Number(number) => toml::Value::Integer(i64::try_from(*number).ok()?),
+            OptionValue::List(items) => toml::Value::from(items.clone()),
         };
         (Some(given) != default.as_ref()).then(|| format!("{name} = {value}\n"))
     });
@@ -161,7 +164,7 @@ fn http_lines(settings: &Settings) -> String {
 }
 
 /// Makes an empty directory that only its owner can read, replacing whatever an interrupted process left.
-fn anew(path: &Path) -> io::Result<()> {
+fn recreate_dir(path: &Path) -> io::Result<()> {
     match fs::remove_dir_all(path) {
         Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(problem),
         _ => {}
@@ -171,47 +174,47 @@ fn anew(path: &Path) -> io::Result<()> {
 
 /// Moves the staged files of a new node, if any, to their final paths. The identity comes last.
 pub(super) fn install(dir: &Path, environment: &Environment) -> Result<(), String> {
-    let done = dir.join(DONE);
-    if !done.exists() {
+    let committed = dir.join(COMMITTED_DIR);
+    if !committed.exists() {
         return Ok(());
     }
     let path = dir.join(CONFIG);
-    put(&done.join(CONFIG), &path)?;
-    let settings = config::read(&path, environment.clone()).map_err(told)?;
-    put(&done.join("server.pem"), &settings.tls_cert)?;
+    move_into_place(&committed.join(CONFIG), &path)?;
+    let settings = config::read(&path, environment.clone()).map_err(format_problems)?;
+    move_into_place(&committed.join("server.pem"), &settings.tls_cert)?;
     if let Some(users) = &settings.users_file {
-        put(&done.join("users.toml"), users)?;
+        move_into_place(&committed.join("users.toml"), users)?;
     }
-    put(&done.join("identity.invitation"), &settings.invitation_file())?;
-    put(&done.join("identity.key"), &settings.identity_file)?;
+    move_into_place(&committed.join("identity.invitation"), &settings.invitation_file())?;
+    move_into_place(&committed.join("identity.key"), &settings.identity_file)?;
     // The new names are synced to the disk before the old ones are removed.
-    fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(at(dir))?;
+    fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(path_error(dir))?;
     match fs::remove_file(dir.join(link::FILE)) {
-        Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(at(dir)(problem)),
+        Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(path_error(dir)(problem)),
         _ => {}
     }
-    fs::remove_dir_all(&done).map_err(at(&done))
+    fs::remove_dir_all(&committed).map_err(path_error(&committed))
 }
 
 /// Moves a file from the staging directory to its final path, unless it was moved already. Only a certificate may
 /// overwrite another file.
-fn put(from: &Path, to: &Path) -> Result<(), String> {
+fn move_into_place(from: &Path, to: &Path) -> Result<(), String> {
     if !from.exists() {
         return Ok(());
     }
     if let Some(parent) = to.parent() {
-        fs::create_dir_all(parent).map_err(at(parent))?;
+        fs::create_dir_all(parent).map_err(path_error(parent))?;
     }
     let is_certificate = from.ends_with("server.pem");
     if (is_certificate || !to.exists()) && fs::rename(from, to).is_ok() {
         return Ok(());
     }
     // The destination is on another volume, or exists already.
-    let bytes = Zeroizing::new(fs::read(from).map_err(at(from))?);
-    if fs::read(to).is_ok_and(|there| there == *bytes) {
+    let bytes = Zeroizing::new(fs::read(from).map_err(path_error(from))?);
+    if fs::read(to).is_ok_and(|existing| existing == *bytes) {
         return Ok(());
     }
-    let mode = fs::metadata(from).map_err(at(from))?.permissions().mode() & 0o777;
+    let mode = fs::metadata(from).map_err(path_error(from))?.permissions().mode() & 0o777;
     let written = if is_certificate { write_over(to, &bytes, mode) } else { write_new(to, &bytes, mode) };
-    written.map_err(at(to))
+    written.map_err(path_error(to))
 }

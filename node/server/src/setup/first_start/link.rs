@@ -1,5 +1,5 @@
-//! The link that opens the setup page of a new node. Its secret is stored in the directory of the new node, so only
-//! people who can read that directory can make another link.
+//! The link that opens a new node's setup page. Its secret is stored in the node's directory, so creating another
+//! link requires read access to that directory.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -15,9 +15,9 @@ use zeroize::Zeroizing;
 pub const FILE: &str = "setup.key";
 pub const PATH: &str = "/ui/setup";
 /// The lifetime of a link, in seconds.
-pub const GOOD_FOR_S: u64 = 3600;
+pub const LINK_LIFETIME_S: u64 = 3600;
 /// The length of the proof in a token, in characters. The time at which the link expires precedes the proof.
-const PROOF_LETTERS: usize = 32;
+const PROOF_CHARS: usize = 32;
 
 /// Creates setup links, and verifies their tokens.
 pub struct LinkKey {
@@ -27,13 +27,14 @@ pub struct LinkKey {
 
 /// A directory that waits for its first start. It is locked for this process until this value is dropped.
 pub struct SetupLock {
-    /// Makes its links.
+    /// The key that creates and verifies its setup links.
     pub key: LinkKey,
     _lock: File,
 }
 
 impl SetupLock {
-    /// Locks a directory, and writes a new secret for links to this origin. Links of an earlier process are void.
+    /// Locks a directory, and writes a new secret for links to this origin. This invalidates the links of earlier
+    /// processes.
     ///
     /// # Errors
     /// A message: the file cannot be written, or another process has locked the directory.
@@ -78,6 +79,7 @@ impl LinkKey {
             Err(problem) if problem.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(problem) => return Err(failed(problem)),
         };
+        // If the file is not locked, it was left behind by a process that has exited.
         if file.try_lock_shared().is_ok() {
             return Ok(None);
         }
@@ -90,20 +92,20 @@ impl LinkKey {
 
     /// A new setup link, whose lifetime starts now.
     pub fn link(&self, now: Wall) -> Zeroizing<String> {
-        Zeroizing::new(format!("{}{PATH}?token={}", self.origin, &*self.token(now.seconds() + GOOD_FOR_S)))
+        Zeroizing::new(format!("{}{PATH}?token={}", self.origin, &*self.token(now.seconds() + LINK_LIFETIME_S)))
     }
 
     /// Whether this is the token of a link that has not expired.
     pub fn admits(&self, token: &str, now: Wall) -> bool {
-        let Some((ends, _)) = token.split_at_checked(token.len().saturating_sub(PROOF_LETTERS)) else { return false };
-        let Ok(ends) = u64::from_str_radix(ends, 16) else { return false };
-        let is_made_here = bool::from(self.token(ends).as_bytes().ct_eq(token.as_bytes()));
-        is_made_here && now.seconds() < ends
+        let Some((expiry, _)) = token.split_at_checked(token.len().saturating_sub(PROOF_CHARS)) else { return false };
+        let Ok(expiry) = u64::from_str_radix(expiry, 16) else { return false };
+        let is_authentic = bool::from(self.token(expiry).as_bytes().ct_eq(token.as_bytes()));
+        is_authentic && now.seconds() < expiry
     }
 
-    fn token(&self, ends: u64) -> Zeroizing<String> {
-        let proof = hkdf32(&self.secret[..], &ends.to_be_bytes(), b"symbolon setup link v1");
-        Zeroizing::new(format!("{ends:x}{}", &*hex(&proof[..PROOF_LETTERS / 2])))
+    fn token(&self, expiry: u64) -> Zeroizing<String> {
+        let proof = hkdf32(&self.secret[..], &expiry.to_be_bytes(), b"symbolon setup link v1");
+        Zeroizing::new(format!("{expiry:x}{}", &*hex(&proof[..PROOF_CHARS / 2])))
     }
 }
 
@@ -123,3 +125,7 @@ fn unhex(text: &str) -> Option<Secret32> {
     }
     Some(secret)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::LINK_LIFETIME_S as GOOD_FOR_S;

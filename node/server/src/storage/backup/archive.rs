@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use symbolon_core::crypto::{Crypto, PublicPoint};
 use symbolon_core::replica::IdentityKeys;
 
-use super::{BackupError, FORMAT, FileOwner, Manifest, Seal};
+use super::{BackupCipher, BackupError, FORMAT, FileOwner, Manifest};
 
 const MANIFEST: &str = "backup.json";
 /// The hashes of all members, in the format of `sha256sum`.
@@ -20,7 +20,7 @@ const SUMS: &str = "SHA256SUMS";
 const SIGNATURE: &str = "SHA256SUMS.signature";
 /// The prefix of the text that is signed. No other signature of a node is valid for a backup, because nothing else that a node signs begins like
 /// this.
-const CONTEXT: &[u8] = b"symbolon backup v1\n";
+const SIGNATURE_CONTEXT: &[u8] = b"symbolon backup v1\n";
 /// The largest archive member that is read into memory, in bytes.
 const MAX_TEXT_BYTES: u64 = 16 << 20;
 /// The longest name of a member, in bytes.
@@ -31,17 +31,18 @@ const MAX_HEADERS: usize = 4096;
 /// Writes a backup.
 pub struct ArchiveWriter<'a, W: Write> {
     tar: tar::Builder<W>,
-    seal: Option<&'a Seal>,
+    cipher: Option<&'a BackupCipher>,
     sums: String,
 }
 
 impl<'a, W: Write> ArchiveWriter<'a, W> {
-    /// Begins the archive with its manifest, which is never encrypted. With a seal, all files that are added later are encrypted.
+    /// Starts the archive with its manifest, which is never encrypted. With a cipher, all files added later are
+    /// encrypted.
     ///
     /// # Errors
     /// An error of the file system.
-    pub fn begin(out: W, manifest: &Manifest, seal: Option<&'a Seal>) -> io::Result<ArchiveWriter<'a, W>> {
-        let mut writer = ArchiveWriter { tar: tar::Builder::new(out), seal, sums: String::new() };
+    pub fn begin(out: W, manifest: &Manifest, cipher: Option<&'a BackupCipher>) -> io::Result<ArchiveWriter<'a, W>> {
+        let mut writer = ArchiveWriter { tar: tar::Builder::new(out), cipher, sums: String::new() };
         let text = serde_json::to_vec_pretty(manifest)?;
         writer.append(MANIFEST, &mut header(manifest.made_ms / 1000), text.len() as u64, &text[..])?;
         Ok(writer)
@@ -61,8 +62,8 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
         header.set_username(&user).and_then(|()| header.set_groupname(&group)).unwrap_or_default();
         // A file that grows while it is read is cut off at the length in its header.
         let (length, file) = (metadata.len(), file.take(metadata.len()));
-        match self.seal {
-            Some(seal) => self.append(name, &mut header, Seal::length(length), seal.seal(name, file)),
+        match self.cipher {
+            Some(cipher) => self.append(name, &mut header, BackupCipher::length(length), cipher.seal(name, file)),
             None => self.append(name, &mut header, length, file),
         }
     }
@@ -71,22 +72,22 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     ///
     /// # Errors
     /// An error of the file system.
-    pub fn end(mut self, keys: &IdentityKeys, made_seconds: u64) -> io::Result<W> {
+    pub fn end(mut self, keys: &IdentityKeys, created_s: u64) -> io::Result<W> {
         let sums = std::mem::take(&mut self.sums);
-        let signature = STANDARD.encode(keys.signer().sign(&[CONTEXT, sums.as_bytes()].concat())) + "\n";
-        self.append(SUMS, &mut header(made_seconds), sums.len() as u64, sums.as_bytes())?;
-        self.append(SIGNATURE, &mut header(made_seconds), signature.len() as u64, signature.as_bytes())?;
+        let signature = STANDARD.encode(keys.signer().sign(&[SIGNATURE_CONTEXT, sums.as_bytes()].concat())) + "\n";
+        self.append(SUMS, &mut header(created_s), sums.len() as u64, sums.as_bytes())?;
+        self.append(SIGNATURE, &mut header(created_s), signature.len() as u64, signature.as_bytes())?;
         self.tar.into_inner()
     }
 
     fn append(&mut self, name: &str, header: &mut tar::Header, length: u64, content: impl Read) -> io::Result<()> {
         header.set_size(length);
-        let mut content = Hashing { content, hash: Sha256::new(), length: 0 };
+        let mut content = HashingReader { content, hash: Sha256::new(), length: 0 };
         self.tar.append_data(header, name, &mut content)?;
         if content.length != length {
             return Err(io::Error::other("the file was truncated while it was being read: try again"));
         }
-        self.sums += &line(&content.hash.finalize(), name);
+        self.sums += &checksum_line(&content.hash.finalize(), name);
         Ok(())
     }
 }
@@ -99,19 +100,19 @@ fn header(seconds: u64) -> tar::Header {
     header
 }
 
-fn line(hash: &[u8], name: &str) -> String {
+fn checksum_line(hash: &[u8], name: &str) -> String {
     let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
     format!("{hash}  {name}\n")
 }
 
 /// A reader that hashes the bytes that pass through it.
-struct Hashing<R> {
+struct HashingReader<R> {
     content: R,
     hash: Sha256,
     length: u64,
 }
 
-impl<R: Read> Read for Hashing<R> {
+impl<R: Read> Read for HashingReader<R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         let count = self.content.read(out)?;
         self.hash.update(&out[..count]);
@@ -126,16 +127,16 @@ pub struct ArchiveEntry {
     pub name: String,
     /// Its permission bits.
     pub mode: u32,
-    /// Whose it was.
+    /// The file's owner when it was backed up.
     pub owner: FileOwner,
 }
 
-/// A backup that matches its own hashes. [`Backup::is_by`] checks which node signed it.
+/// A backup that matches its own hashes. [`Backup::is_signed_by`] checks which node signed it.
 pub struct Backup {
     path: PathBuf,
     /// The copy of a backup that came from a stream. `path` is then only a name for messages.
     spool: Option<File>,
-    /// What it says of itself.
+    /// The backup's metadata.
     pub manifest: Manifest,
     /// The files in the backup, in the order of the archive.
     pub members: Vec<ArchiveEntry>,
@@ -145,7 +146,7 @@ pub struct Backup {
 
 /// The fields that manifests have in every format.
 #[derive(Deserialize)]
-struct Head {
+struct ManifestHeader {
     format: u32,
     build: String,
 }
@@ -154,7 +155,7 @@ impl Backup {
     /// Reads a backup as a whole, and checks its hashes.
     ///
     /// # Errors
-    /// The file is no backup, has a newer format, or is damaged.
+    /// The file is not a backup, has a newer format, or is damaged.
     pub fn read(path: &Path) -> Result<Backup, BackupError> {
         Backup::read_from(path, None)
     }
@@ -179,55 +180,63 @@ impl Backup {
     fn read_from(path: &Path, spool: Option<File>) -> Result<Backup, BackupError> {
         let io = |source| BackupError::Io { path: path.to_owned(), source };
         let damaged = |what: &str| BackupError::Damaged { path: path.to_owned(), what: what.to_owned() };
-        let strange = || BackupError::Strange(path.to_owned());
+        let not_a_backup = || BackupError::Strange(path.to_owned());
         let mut archive = open(path, spool.as_ref())?;
         let (mut sums, mut members, mut manifest) = (String::new(), Vec::new(), None);
         for entry in archive.entries().map_err(io)? {
-            // A file that does not begin with a manifest is no backup. An error after the manifest means that the backup is damaged.
-            let fault =
-                |_| if manifest.is_some() { damaged("the archive is truncated or malformed") } else { strange() };
+            // A file that does not start with a manifest is not a backup. An error after the manifest means that the
+            // backup is damaged.
+            let fault = |_| {
+                if manifest.is_some() { damaged("the archive is truncated or malformed") } else { not_a_backup() }
+            };
             let mut entry = entry.map_err(fault)?;
             let member = member(&entry).map_err(fault)?;
-            let mut content = Hashing { content: &mut entry, hash: Sha256::new(), length: 0 };
+            let mut content = HashingReader { content: &mut entry, hash: Sha256::new(), length: 0 };
             if manifest.is_none() {
-                let text = Some(text(&mut content).map_err(fault)?).filter(|_| member.name == MANIFEST);
-                manifest = Some(self::manifest(path, &text.ok_or_else(strange)?)?);
+                let text = Some(read_bounded(&mut content).map_err(fault)?).filter(|_| member.name == MANIFEST);
+                manifest = Some(self::parse_manifest(path, &text.ok_or_else(not_a_backup)?)?);
             } else if member.name == SUMS {
-                if text(&mut content).map_err(fault)? != sums.as_bytes() {
+                if read_bounded(&mut content).map_err(fault)? != sums.as_bytes() {
                     return Err(damaged("a file does not match its checksum"));
                 }
                 members.push(member);
                 continue;
             } else if members.last().is_some_and(|last: &ArchiveEntry| last.name == SUMS) {
-                let signature = STANDARD.decode(text(&mut content).map_err(fault)?.trim_ascii());
+                let signature = STANDARD.decode(read_bounded(&mut content).map_err(fault)?.trim_ascii());
                 members.pop();
-                let manifest = manifest.ok_or_else(strange)?;
+                let manifest = manifest.ok_or_else(not_a_backup)?;
                 let signature = signature.map_err(|_| damaged("the signature is malformed"))?;
                 return Ok(Backup { path: path.to_owned(), spool, manifest, members, sums, signature });
             } else {
                 io::copy(&mut content, &mut io::sink()).map_err(fault)?;
                 members.push(member.clone());
             }
-            sums += &line(&content.hash.finalize(), &member.name);
+            sums += &checksum_line(&content.hash.finalize(), &member.name);
         }
-        Err(if manifest.is_some() { damaged("the archive is truncated") } else { strange() })
+        Err(if manifest.is_some() { damaged("the archive is truncated") } else { not_a_backup() })
     }
 
     /// Whether the node with this key signed the backup.
-    pub fn is_by(&self, node: &PublicPoint, crypto: &Crypto) -> bool {
+    pub fn is_signed_by(&self, node: &PublicPoint, crypto: &Crypto) -> bool {
         let signature = self.signature.as_slice().try_into();
         let key = crypto.ecdsa.verifying_key(node);
-        let signed = [CONTEXT, self.sums.as_bytes()].concat();
+        let signed = [SIGNATURE_CONTEXT, self.sums.as_bytes()].concat();
         signature.is_ok_and(|signature| key.is_some_and(|key| key.verify(&signed, signature)))
     }
 
-    /// Writes the content of a member to `out`, decrypted if it is sealed. Returns false if there is no member of this name.
+    /// Writes a member's content to `out`, decrypting it if a cipher is given. Returns false if there is no such
+    /// member.
     ///
     /// # Errors
-    /// The member was sealed under another secret, or a file cannot be read or written.
-    pub fn extract(&self, name: &str, seal: Option<&Seal>, out: &mut dyn Write) -> Result<bool, BackupError> {
+    /// The member was encrypted with another secret, or a file cannot be read or written.
+    pub fn extract(
+        &self,
+        name: &str,
+        cipher: Option<&BackupCipher>,
+        out: &mut dyn Write,
+    ) -> Result<bool, BackupError> {
         let io = |source: io::Error| match source.kind() {
-            io::ErrorKind::InvalidData if seal.is_some() => BackupError::WrongKey(self.path.clone()),
+            io::ErrorKind::InvalidData if cipher.is_some() => BackupError::WrongKey(self.path.clone()),
             _ => BackupError::Io { path: self.path.clone(), source },
         };
         let mut archive = open(&self.path, self.spool.as_ref())?;
@@ -236,13 +245,13 @@ impl Backup {
             if entry.path().map_err(io)? != Path::new(name) {
                 continue;
             }
-            let mut content = Hashing { content: entry, hash: Sha256::new(), length: 0 };
-            match seal {
-                Some(seal) => seal.open(name, &mut content, out).map_err(io)?,
+            let mut content = HashingReader { content: entry, hash: Sha256::new(), length: 0 };
+            match cipher {
+                Some(cipher) => cipher.open(name, &mut content, out).map_err(io)?,
                 None => drop(io::copy(&mut content, out).map_err(io)?),
             }
             // The file may have been replaced since its signature was verified.
-            let signed = line(&content.hash.finalize(), name);
+            let signed = checksum_line(&content.hash.finalize(), name);
             if !self.sums.split_inclusive('\n').any(|line| line == signed) {
                 return Err(BackupError::Damaged {
                     path: self.path.clone(),
@@ -258,9 +267,13 @@ impl Backup {
     ///
     /// # Errors
     /// The errors of [`Backup::extract`].
-    pub fn bytes(&self, name: &str, seal: Option<&Seal>) -> Result<Option<zeroize::Zeroizing<Vec<u8>>>, BackupError> {
+    pub fn bytes(
+        &self,
+        name: &str,
+        cipher: Option<&BackupCipher>,
+    ) -> Result<Option<zeroize::Zeroizing<Vec<u8>>>, BackupError> {
         let mut bytes = zeroize::Zeroizing::new(Vec::new());
-        Ok(self.extract(name, seal, &mut *bytes)?.then_some(bytes))
+        Ok(self.extract(name, cipher, &mut *bytes)?.then_some(bytes))
     }
 }
 
@@ -295,17 +308,17 @@ fn member(entry: &tar::Entry<'_, impl Read>) -> io::Result<ArchiveEntry> {
     Ok(ArchiveEntry { name, mode: header.mode()? & 0o777, owner })
 }
 
-fn text(content: &mut impl Read) -> io::Result<Vec<u8>> {
+fn read_bounded(content: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     content.take(MAX_TEXT_BYTES).read_to_end(&mut text)?;
     Ok(text)
 }
 
-fn manifest(path: &Path, text: &[u8]) -> Result<Manifest, BackupError> {
-    let strange = |_| BackupError::Strange(path.to_owned());
-    let head: Head = serde_json::from_slice(text).map_err(strange)?;
+fn parse_manifest(path: &Path, text: &[u8]) -> Result<Manifest, BackupError> {
+    let not_a_backup = |_| BackupError::Strange(path.to_owned());
+    let head: ManifestHeader = serde_json::from_slice(text).map_err(not_a_backup)?;
     match head.format {
-        ..=FORMAT => serde_json::from_slice(text).map_err(strange),
+        ..=FORMAT => serde_json::from_slice(text).map_err(not_a_backup),
         _ => Err(BackupError::Newer { path: path.to_owned(), build: head.build }),
     }
 }

@@ -83,7 +83,8 @@ pub(crate) fn check_space(settings: &Settings) -> Result<(), String> {
 pub(crate) fn scheduled_key(settings: &Settings) -> Result<Option<ProtectionKey>, String> {
     let Some(path) = &settings.backup_key_file else { return Ok(None) };
     let failed = |problem: String| format!("node.backup_key_file: {}: {problem}", path.display());
-    let bytes = secret_text::saved(path, password::MAX_PASSWORD_BYTES as u64).map_err(|it| failed(it.to_string()))?;
+    let bytes =
+        secret_text::read_raw(path, password::MAX_PASSWORD_BYTES as u64).map_err(|it| failed(it.to_string()))?;
     let key = ProtectionKey::new(bytes).map_err(|problem| failed(problem.to_string()))?;
     if key.is_short() {
         return Err("the passphrase in node.backup_key_file is too short: use at least 12 bytes".to_owned());

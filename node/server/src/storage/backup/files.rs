@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::options::{self, Given, OptionKind};
+use crate::config::options::{self, OptionKind, OptionValue};
 use crate::config::{self, Settings};
 
 /// The name of the configuration file inside a backup.
@@ -12,7 +12,7 @@ pub const IDENTITY: &str = "identity.key";
 pub const DATABASE: &str = "symbolon.db";
 
 /// Options that name files without secrets. The files of all other options count as private, also those of options that a later build adds.
-const OPEN: [&str; 9] = [
+const NON_SECRET_OPTIONS: [&str; 9] = [
     "users.file",
     "acme.ca",
     "gossip.ca",
@@ -25,7 +25,7 @@ const OPEN: [&str; 9] = [
 ];
 /// Options whose files are not backed up as such. The database and the identity are members of their own. The keys of the identity and of backups are kept
 /// apart on purpose, and each pod gets a new token.
-const ELSEWHERE: [&str; 6] = [
+const EXCLUDED_OPTIONS: [&str; 6] = [
     "node.data_dir",
     "node.identity_file",
     "node.identity_key_file",
@@ -39,14 +39,15 @@ const ELSEWHERE: [&str; 6] = [
 pub struct NodeFile {
     /// The name of the file in backups: the option that names the file, or the file's own name.
     pub name: String,
-    /// Where it lies.
+    /// The file's location on the node.
     pub path: PathBuf,
-    /// Whether the file is left out of a backup that is not sealed.
+    /// Whether the file is omitted from an unencrypted backup.
     pub is_private: bool,
 }
 
-/// All files that a node with these settings may have, but for its database. The identity comes first, the configuration last.
-pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
+/// All files that a node with these settings may have, except its database. The identity comes first and the
+/// configuration last.
+pub fn node_files(config_path: &Path, settings: &Settings) -> Vec<NodeFile> {
     let part = |name: &str, path: PathBuf, is_private| NodeFile { name: name.to_owned(), path, is_private };
     let mut parts = vec![
         part(IDENTITY, settings.identity_file.clone(), true),
@@ -57,16 +58,17 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
         part("identity.acme", settings.acme_account_file(), true),
         part("identity.acme.pem", settings.acme_certificate_file(), true),
     ];
-    let base = place.parent().unwrap_or(Path::new(""));
-    for option in options::all().filter(|option| option.kind == OptionKind::Path && !ELSEWHERE.contains(&option.key))
+    let base = config_path.parent().unwrap_or(Path::new(""));
+    for option in
+        options::all().filter(|option| option.kind == OptionKind::Path && !EXCLUDED_OPTIONS.contains(&option.key))
     {
-        if let Some(Given::Text(path)) =
-            settings.given.get(option.key).filter(|given| **given != Given::Text(String::new()))
+        if let Some(OptionValue::Text(path)) =
+            settings.given.get(option.key).filter(|given| **given != OptionValue::Text(String::new()))
         {
-            parts.push(part(option.key, base.join(path), !OPEN.contains(&option.key)));
+            parts.push(part(option.key, base.join(path), !NON_SECRET_OPTIONS.contains(&option.key)));
         }
     }
-    // `init` and `certificate authority` leave the files of the authority beside the certificate.
+    // `init` and `certificate authority` store the CA files next to the certificate.
     for name in ["ca.pem", "ca.key"] {
         parts.push(part(&format!("tls.{name}"), settings.tls_cert.with_file_name(name), true));
     }
@@ -77,7 +79,7 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         parts.push(part(&format!("pages.texts/{name}"), path.clone(), false));
     }
-    parts.push(part(CONFIGURATION, place.to_owned(), holds_secrets(place)));
+    parts.push(part(CONFIGURATION, config_path.to_owned(), contains_secrets(config_path)));
     let mut seen = Vec::new();
     parts.retain(|part| {
         let is_new = !seen.contains(&part.path);
@@ -88,16 +90,17 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
 }
 
 /// Whether a secret is written in the configuration file itself, such as the client secret of an upstream provider.
-fn holds_secrets(place: &Path) -> bool {
-    fn has(value: &toml::Value, name: &str) -> bool {
+fn contains_secrets(config_path: &Path) -> bool {
+    fn has_secret(value: &toml::Value, name: &str) -> bool {
         let is_secret = ["secret", "password", "token", "_key"].iter().any(|end| name.ends_with(end));
         match value {
             toml::Value::String(text) => is_secret && !text.is_empty(),
-            toml::Value::Array(items) => items.iter().any(|item| has(item, name)),
-            toml::Value::Table(table) => table.iter().any(|(name, value)| has(value, name)),
+            toml::Value::Array(items) => items.iter().any(|item| has_secret(item, name)),
+            toml::Value::Table(table) => table.iter().any(|(name, value)| has_secret(value, name)),
             _ => false,
         }
     }
-    let text = config::text(place).ok();
-    text.and_then(|text| text.parse::<toml::Table>().ok()).is_none_or(|table| has(&toml::Value::Table(table), ""))
+    let text = config::text(config_path).ok();
+    text.and_then(|text| text.parse::<toml::Table>().ok())
+        .is_none_or(|table| has_secret(&toml::Value::Table(table), ""))
 }

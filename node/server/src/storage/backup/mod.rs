@@ -1,14 +1,14 @@
-//! Backups: one file that holds all that a node needs, which `tar` can list. The private parts are sealed under a passphrase, or left out. This
-//! module never uses the terminal, and never touches a running node.
+//! Backups: a single tar archive with everything that a node needs. Private files are encrypted with a passphrase, or
+//! omitted. This module never uses the terminal or changes a running node.
 //!
-//! A backup begins with its [`Manifest`] and ends with the hashes of all that it holds, signed by the node. So write access to the place where
-//! backups are kept is not enough to add an administrator to one.
+//! A backup starts with its [`Manifest`] and ends with the hashes of its contents, signed by the node. Write access
+//! to the backup storage is therefore not enough to add an administrator to a backup.
 
 mod archive;
+mod cipher;
 pub(crate) mod destination;
 mod files;
 mod owner;
-mod seal;
 
 use std::io;
 use std::path::PathBuf;
@@ -17,17 +17,17 @@ use serde::{Deserialize, Serialize};
 use symbolon_core::time::Wall;
 
 pub use archive::{ArchiveEntry, ArchiveWriter, Backup};
-pub use files::{CONFIGURATION, DATABASE, IDENTITY, NodeFile, parts};
+pub use cipher::BackupCipher;
+pub use files::{CONFIGURATION, DATABASE, IDENTITY, NodeFile, node_files};
 pub use owner::FileOwner;
-pub use seal::Seal;
 
 /// The backup format version that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;
 
-/// The manifest of a backup. It is not encrypted, so everybody who has the file can read it.
+/// The metadata of a backup. It is never encrypted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// The form of the file.
+    /// The backup format version.
     pub format: u32,
     pub build: String,
     /// When the backup was made, in milliseconds since 1970.
@@ -35,9 +35,10 @@ pub struct Manifest {
     pub node: String,
     pub name: String,
     pub peers: usize,
-    /// Where its configuration lay.
+    /// The path of the node's configuration file at the time of the backup.
     pub configuration: PathBuf,
-    /// How the key is derived from the passphrase (a PHC string), if the members are sealed. If they are not, the private ones are left out.
+    /// The key derivation parameters as a PHC string, if the backup is encrypted. An unencrypted backup omits private
+    /// files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sealed: Option<String>,
 }
@@ -59,7 +60,7 @@ pub enum BackupError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// Another program wrote the file.
+    /// The file is not a Symbolon backup.
     #[error("{0} is not a backup created by `symbolon backup`")]
     Strange(PathBuf),
     /// A newer build wrote the file.
@@ -72,9 +73,13 @@ pub enum BackupError {
     #[error("{path} is damaged ({what}): use another copy or a different backup", path = path.display())]
     Damaged {
         path: PathBuf,
-        /// Where it shows.
+        /// A description of the damage.
         what: String,
     },
     #[error("{0} was encrypted with a different passphrase or key file")]
     WrongKey(PathBuf),
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{BackupCipher as Seal, node_files as parts};

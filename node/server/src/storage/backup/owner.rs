@@ -27,7 +27,7 @@ impl FileOwner {
     ///
     /// # Errors
     /// An error of the file system.
-    pub fn give(&self, path: &Path) -> io::Result<bool> {
+    pub fn apply_to(&self, path: &Path) -> io::Result<bool> {
         if !rustix::process::geteuid().is_root() {
             return Ok(true); // Whoever restores it runs it.
         }

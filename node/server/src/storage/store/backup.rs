@@ -6,34 +6,34 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
 use symbolon_core::crdt::NodeId;
-use symbolon_core::replica::{Auditor, BootError, Row, Table};
-use symbolon_core::state::Unconfirmed;
+use symbolon_core::replica::{BootError, Row, StoreVerifier, Table};
+use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
-use super::former::{fold, is_former, keep, remove};
+use super::migration::{link_with_suffix, needs_migration, remove, remove_wal};
 use super::sqlite::{classify, connect, create_private, each_row, lock};
-use super::writer::put;
+use super::writer::upsert_sql;
 use crate::runtime::ports::StoreError;
 
 /// The suffix of a former database after a backup took its place.
-const KEPT: &str = "before-restore";
+const REPLACED_SUFFIX: &str = "before-restore";
 
 /// Copies a snapshot of the database into a new file, and verifies the copy. A node may write meanwhile. Returns the
 /// number of peers in the copy.
 ///
 /// # Errors
 /// One of the two files cannot be read or written, or no node could boot from the copy.
-pub fn copy(database: &Path, to: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
+pub fn copy(database: &Path, to: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
     let sqlite = |source| classify(database, source);
     let connection = connect(database)?;
-    if is_former(&connection).map_err(sqlite)? {
-        return Err(strange(
+    if needs_migration(&connection).map_err(sqlite)? {
+        return Err(invalid_database(
             database,
             "the database was written by an earlier version: start the node once to migrate it, then back it up",
         ));
     }
-    let name = to.to_str().ok_or_else(|| strange(to, "the path is not valid UTF-8"))?;
+    let name = to.to_str().ok_or_else(|| invalid_database(to, "the path is not valid UTF-8"))?;
     remove(to).map_err(|source| StoreError::Io { path: to.to_owned(), source })?;
     create_private(to)?;
     // An error here is about the new file, unless the database cannot be read.
@@ -45,7 +45,7 @@ pub fn copy(database: &Path, to: &Path, auditor: &Auditor) -> Result<usize, Stor
 ///
 /// # Errors
 /// The copy cannot be read, or does not match its own digest.
-pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
+pub fn check(path: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
     let sqlite = |source| classify(path, source);
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
@@ -57,10 +57,10 @@ pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
         }
     })
     .map_err(sqlite)?;
-    outcome.map_err(|problem| strange(path, &problem.to_string()))?;
+    outcome.map_err(|problem| invalid_database(path, &problem.to_string()))?;
     match verdict == "ok" && audit.is_sound() {
         true => checksums.verify().map(|()| peers).map_err(sqlite),
-        false => Err(strange(path, "the data does not match its stored digest")),
+        false => Err(invalid_database(path, "the data does not match its stored digest")),
     }
 }
 
@@ -76,7 +76,7 @@ pub fn is_unconfirmed(path: &Path, node: NodeId) -> Result<bool, StoreError> {
     let is_restored = metas.iter().any(|value| row::read_meta(value).is_ok_and(|meta| meta.put_back.is_some()));
     let records = values(&connection, Table::Records).map_err(sqlite)?;
     let own = records.iter().filter_map(|value| row::read_record(value).ok()).find(|record| record.node == node);
-    Ok(is_restored || own.and_then(|record| record.unconfirmed).is_some_and(Unconfirmed::blocks_serving))
+    Ok(is_restored || own.and_then(|record| record.unconfirmed).is_some_and(RecoveryMark::blocks_serving))
 }
 
 fn values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>>> {
@@ -84,23 +84,23 @@ fn values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>
     statement.query_map([], |row| row.get(0))?.collect()
 }
 
-fn strange(path: &Path, problem: &str) -> StoreError {
+fn invalid_database(path: &Path, problem: &str) -> StoreError {
     StoreError::Io { path: path.to_owned(), source: io::Error::other(problem) }
 }
 
 /// The path of a database that no node has open. Its lock keeps nodes from opening it until this value is dropped.
-pub struct Stopped {
+pub struct LockedDatabase {
     path: PathBuf,
     _lock: File,
 }
 
-impl Stopped {
+impl LockedDatabase {
     /// Locks the path of a database, in a directory that exists.
     ///
     /// # Errors
     /// A node has the database open.
-    pub fn take(path: &Path) -> Result<Stopped, StoreError> {
-        Ok(Stopped { path: path.to_owned(), _lock: lock(path)? })
+    pub fn take(path: &Path) -> Result<LockedDatabase, StoreError> {
+        Ok(LockedDatabase { path: path.to_owned(), _lock: lock(path)? })
     }
 
     /// The node that last wrote to the database; `None` if the database is missing or unreadable.
@@ -131,40 +131,40 @@ impl Stopped {
     /// partial database. Returns the new name of the former database.
     ///
     /// # Errors
-    /// An error of the file system, or the copy is no database of a node.
-    pub fn put_back(&self, copy: &Path, made: Wall) -> Result<Option<PathBuf>, StoreError> {
-        edit_meta(copy, |meta| meta.put_back(made))?;
+    /// A file system error occurred, or the copy is not a node's database.
+    pub fn restore(&self, copy: &Path, made: Wall) -> Result<Option<PathBuf>, StoreError> {
+        edit_meta(copy, |meta| meta.mark_restored(made))?;
         let io = |source| StoreError::Io { path: self.path.clone(), source };
-        let kept = match fs::canonicalize(&self.path) {
-            Ok(path) => Some(self.clear(&path).map_err(io)?),
+        let preserved = match fs::canonicalize(&self.path) {
+            Ok(path) => Some(self.preserve_old(&path).map_err(io)?),
             Err(e) if e.kind() == io::ErrorKind::NotFound => None,
             Err(e) => return Err(io(e)),
         };
         let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
-        if kept.is_none() {
+        if preserved.is_none() {
             // SQLite would mistake a leftover write-ahead log for that of the new database.
             remove(&path).map_err(io)?;
         }
         fs::rename(copy, &path).map_err(io)?;
         let directory = path.parent().unwrap_or(Path::new("/"));
         File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)?;
-        Ok(kept)
+        Ok(preserved)
     }
 
     /// Keeps the former database under a second name, including the content of its write-ahead log.
-    fn clear(&self, path: &Path) -> io::Result<PathBuf> {
-        let is_folded = connect(path).is_ok_and(|connection| fold(&connection).is_ok());
-        let kept = keep(path, KEPT)?;
-        for end in ["-wal", "-shm"].into_iter().filter(|_| !is_folded) {
-            let with_end = |path: &Path| {
-                PathBuf::from([path.as_os_str(), end.as_ref()].into_iter().collect::<std::ffi::OsString>())
+    fn preserve_old(&self, path: &Path) -> io::Result<PathBuf> {
+        let is_checkpointed = connect(path).is_ok_and(|connection| remove_wal(&connection).is_ok());
+        let preserved = link_with_suffix(path, REPLACED_SUFFIX)?;
+        for suffix in ["-wal", "-shm"].into_iter().filter(|_| !is_checkpointed) {
+            let with_suffix = |path: &Path| {
+                PathBuf::from([path.as_os_str(), suffix.as_ref()].into_iter().collect::<std::ffi::OsString>())
             };
-            match fs::rename(with_end(path), with_end(&kept)) {
+            match fs::rename(with_suffix(path), with_suffix(&preserved)) {
                 Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
                 _ => {}
             }
         }
-        Ok(kept)
+        Ok(preserved)
     }
 }
 
@@ -179,8 +179,8 @@ fn edit_meta(copy: &Path, edit: impl FnOnce(Row) -> Result<Row, BootError>) -> R
     // If the meta row is missing, no node has written to this database yet.
     if value.is_some() {
         let marked = edit(Row { table, key: row::META_KEY.to_vec(), value });
-        let Row { key, value, .. } = marked.map_err(|problem| strange(copy, &problem.to_string()))?;
-        connection.execute(put(table), (key, value)).map_err(sqlite)?;
+        let Row { key, value, .. } = marked.map_err(|problem| invalid_database(copy, &problem.to_string()))?;
+        connection.execute(upsert_sql(table), (key, value)).map_err(sqlite)?;
     }
     drop(connection);
     let synced = File::open(copy).and_then(|file| file.sync_all());

@@ -10,7 +10,7 @@ use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row::{META_KEY, VERSION};
 
 use super::sqlite::{corruption, each_row_of};
-use super::writer::put;
+use super::writer::upsert_sql;
 
 /// The start of the meta row in CBOR: an array of the version and a map. The next byte counts the map's fields.
 const META_START: [u8; 2] = [0x82, VERSION as u8];
@@ -97,7 +97,7 @@ impl Checksums {
 
     fn write_meta(&self, connection: &Connection, sums: Sums) -> rusqlite::Result<()> {
         let Some((key, meta)) = self.meta.as_ref().filter(|(key, _)| key == META_KEY) else { return Ok(()) };
-        connection.prepare_cached(put(Table::Meta))?.execute((key, with_field(meta, sums))).map(drop)
+        connection.prepare_cached(upsert_sql(Table::Meta))?.execute((key, with_field(meta, sums))).map(drop)
     }
 
     fn add(&mut self, table: Table, hash: u128) {

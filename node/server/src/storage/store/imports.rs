@@ -12,7 +12,7 @@ use crate::crypto::identity::write_over;
 use crate::runtime::ports::StoreError;
 
 /// The path of the import record of the node with this peers file.
-pub(super) fn beside(peers: &Path) -> PathBuf {
+pub(super) fn path_for(peers: &Path) -> PathBuf {
     peers.with_extension(IMPORTS_EXTENSION)
 }
 

@@ -26,7 +26,7 @@ const MAX_FILE_BYTES: u64 = MAX_PEERS as u64 * 16_384;
 pub(super) fn restore(path: &Path, connection: &Connection) -> io::Result<()> {
     let copies = read(path)?;
     merge(connection, copies.as_deref()).map_err(io::Error::other)?;
-    if copies.is_none() { write_again(path, connection) } else { Ok(()) }
+    if copies.is_none() { recreate(path, connection) } else { Ok(()) }
 }
 
 /// Verifies the pinned peers in the database, and adds those of the file.
@@ -62,7 +62,7 @@ fn read(path: &Path) -> io::Result<Option<Vec<Row>>> {
         let (key, value) = line.split_once(' ').ok_or_else(damaged)?;
         let decode = |text: &str| STANDARD_NO_PAD.decode(text).map_err(|_| damaged());
         let row = Row { table: Table::Pinned, key: decode(key)?, value: Some(decode(value)?) };
-        rows.push(row.brought_up().map_err(|_| damaged())?);
+        rows.push(row.upgrade().map_err(|_| damaged())?);
     }
     rows.sort_by(|one, other| one.key.cmp(&other.key));
     Ok(Some(rows))
@@ -77,10 +77,10 @@ pub fn has_peers(path: &Path) -> bool {
 
 /// Rewrites the missing peers file. A write error does not keep the node from starting, since the database has the
 /// peers.
-fn write_again(path: &Path, connection: &Connection) -> io::Result<()> {
+fn recreate(path: &Path, connection: &Connection) -> io::Result<()> {
     let has_any = connection.query_row("SELECT EXISTS (SELECT 1 FROM pinned)", [], |row| row.get(0));
     if has_any.map_err(io::Error::other)? {
-        match keep(path, connection) {
+        match sync_file(path, connection) {
             Ok(()) => {
                 tracing::info!(path = %path.display(), "the pinned peers file was missing and has been recreated")
             }
@@ -93,7 +93,7 @@ fn write_again(path: &Path, connection: &Connection) -> io::Result<()> {
 }
 
 /// Rewrites the peers file atomically from the database.
-pub(super) fn keep(path: &Path, connection: &Connection) -> io::Result<()> {
+pub(super) fn sync_file(path: &Path, connection: &Connection) -> io::Result<()> {
     // Damage must not spread to the copy from which the node recovers.
     if !Checksums::of_pins(connection).map_err(io::Error::other)?.pins_match() {
         return Err(io::Error::other(MISMATCH));
@@ -113,11 +113,11 @@ pub fn write(path: &Path, rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) ->
     for (key, value) in rows {
         text += &format!("{} {}\n", STANDARD_NO_PAD.encode(key), STANDARD_NO_PAD.encode(value));
     }
-    let beside = path.with_extension("peers-new");
-    let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&beside)?;
+    let temporary = path.with_extension("peers-new");
+    let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
-    fs::rename(&beside, path)?;
+    fs::rename(&temporary, path)?;
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(directory)?.sync_all()
 }

@@ -10,15 +10,17 @@ use std::thread;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use symbolon_core::mutants::{self, Mutant};
-use symbolon_core::replica::{Content, Recovered, Row, Table};
+use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
 use symbolon_core::wire::row;
 use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
 use super::writer::{Database, StoreWriter};
-use super::{former, imports, pins, trail, trail_search};
-use crate::runtime::ports::{AuditExtent, AuditLog, Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
+use super::{audit_search, audit_table, imports, migration, pins};
+use crate::runtime::ports::{
+    AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
+};
 use crate::storage::permissions::OTHERS;
 
 /// The version of the tables, stored in `user_version`.
@@ -29,7 +31,7 @@ const CACHE_KIB: i32 = 1024;
 const CACHED_STATEMENTS: usize = 32;
 
 /// Follows the name of a damaged database that was moved aside, and precedes the time.
-const UNSOUND: &str = ".unsound-";
+const DAMAGED_SUFFIX: &str = ".unsound-";
 
 /// An SQLite database file.
 pub struct SqliteStorage {
@@ -48,7 +50,7 @@ impl SqliteStorage {
     /// Returns true if a damaged database was moved aside in this directory.
     fn has_damaged_copy(&self) -> bool {
         let Some((directory, name)) = self.path.parent().zip(self.path.file_name()) else { return false };
-        let prefix = format!("{}{UNSOUND}", name.to_string_lossy());
+        let prefix = format!("{}{DAMAGED_SUFFIX}", name.to_string_lossy());
         let mut files = fs::read_dir(directory).into_iter().flatten().flatten();
         files.any(|file| file.file_name().to_string_lossy().starts_with(&prefix))
     }
@@ -58,16 +60,19 @@ impl SqliteStorage {
     /// # Errors
     /// The database is locked, inaccessible, damaged or too new.
     #[doc(hidden)]
-    pub fn open_database(&self, mut observe: impl FnMut(&Row) + Send) -> Result<(Database, Recovered), StoreError> {
+    pub fn open_database(
+        &self,
+        mut observe: impl FnMut(&Row) + Send,
+    ) -> Result<(Database, RecoveredRows), StoreError> {
         let lock = lock(&self.path)?;
-        let import_record = imports::read(&imports::beside(&self.peers))?;
+        let import_record = imports::read(&imports::path_for(&self.peers))?;
         create_private(&self.path)?;
         check_header(&self.path)?;
         let mut connection = connect(&self.path)?;
         // This comes before any row is read, because the tables of a newer schema could look damaged.
         supported_version(&self.path, &connection)?;
-        if former::is_former(&connection).map_err(|source| classify(&self.path, source))? {
-            former::bring_up(&self.path, &self.peers, connection)?;
+        if migration::needs_migration(&connection).map_err(|source| classify(&self.path, source))? {
+            migration::migrate(&self.path, &self.peers, connection)?;
             connection = connect(&self.path)?;
         }
         prepare(&self.path, &connection)?;
@@ -78,7 +83,7 @@ impl SqliteStorage {
         import_record.iter().for_each(&mut observe);
         let (connection, checksums, mut recovered) =
             load(connection, observe).map_err(|source| classify(&self.path, source))?;
-        import_record.into_iter().for_each(|row| recovered.take(Content::of(row)));
+        import_record.into_iter().for_each(|row| recovered.take(DecodedRow::of(row)));
         if self.has_damaged_copy() {
             recovered.note_damaged_copy();
         }
@@ -89,7 +94,10 @@ impl SqliteStorage {
 }
 
 impl Storage for SqliteStorage {
-    fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
+    fn open(
+        &self,
+        reports: mpsc::UnboundedSender<StoreReport>,
+    ) -> Result<(Box<dyn Store>, RecoveredRows), StoreError> {
         let (database, recovered) = self.open_database(|_| ()).map_err(|error| match self.room() {
             Some(space) => error.with_free_space(space.free_bytes),
             None => error,
@@ -106,30 +114,30 @@ impl Storage for SqliteStorage {
     fn set_aside(&self) -> Result<String, StoreError> {
         let _lock = lock(&self.path)?;
         let seconds = self.clock.now().wall.seconds();
-        let aside = |suffix: &str| -> PathBuf {
+        let new_path = |suffix: &str| -> PathBuf {
             let mut name = self.path.clone().into_os_string();
-            name.push(format!("{UNSOUND}{seconds}{suffix}"));
+            name.push(format!("{DAMAGED_SUFFIX}{seconds}{suffix}"));
             name.into()
         };
         for suffix in ["-wal", "-shm", ""] {
             let mut from = self.path.clone().into_os_string();
             from.push(suffix);
             let from = PathBuf::from(from);
-            match fs::rename(&from, aside(suffix)) {
+            match fs::rename(&from, new_path(suffix)) {
                 Ok(()) => {}
                 Err(e) if e.kind() == ErrorKind::NotFound => {}
                 Err(source) => return Err(StoreError::Io { path: from, source }),
             }
         }
-        Ok(aside("").display().to_string())
+        Ok(new_path("").display().to_string())
     }
 
     fn audit_extent(&self) -> Result<AuditExtent, StoreError> {
-        trail::extent(&connect(&self.path)?).map_err(|source| classify(&self.path, source))
+        audit_table::extent(&connect(&self.path)?).map_err(|source| classify(&self.path, source))
     }
 
-    fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
-        trail_search::read(&connect(&self.path)?, past).map_err(|source| classify(&self.path, source))
+    fn past(&self, query: &AuditSearch) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
+        audit_search::read(&connect(&self.path)?, query).map_err(|source| classify(&self.path, source))
     }
 
     fn room(&self) -> Option<DiskSpace> {
@@ -146,9 +154,10 @@ impl Storage for SqliteStorage {
 /// Locks the database for this process. The lock is on a separate file, so that a program that only reads the
 /// database cannot take it by accident.
 pub(super) fn lock(path: &Path) -> Result<File, StoreError> {
-    let beside = path.with_extension("lock");
-    let io = |source| StoreError::Io { path: beside.clone(), source };
-    let file = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&beside).map_err(io)?;
+    let lock_path = path.with_extension("lock");
+    let io = |source| StoreError::Io { path: lock_path.clone(), source };
+    let file =
+        OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&lock_path).map_err(io)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(StoreError::Locked(path.to_owned())),
@@ -218,33 +227,33 @@ pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreE
         script += &format!("PRAGMA user_version = {SCHEMA_VERSION}; COMMIT;");
         connection.execute_batch(&script).map_err(sqlite)?;
     }
-    connection.execute_batch(trail::TABLE).map_err(sqlite)?;
+    connection.execute_batch(audit_table::CREATE_TABLE).map_err(sqlite)?;
     // Booting does not read this table, but with a damaged column name every write would fail.
     connection.prepare("SELECT id, at_ms, line FROM audit").map_err(sqlite)?;
-    trail::extend_table(connection).map_err(sqlite)
+    audit_table::extend_table(connection).map_err(sqlite)
 }
 
 /// Rows in each batch that the reading thread hands over.
-const ROWS_AT_ONCE: usize = 512;
+const LOAD_BATCH_ROWS: usize = 512;
 /// Batches that may wait between the two threads.
-const MAX_WAITING: usize = 8;
+const MAX_QUEUED_BATCHES: usize = 8;
 
-/// Loads everything that the database holds. One thread reads the rows, and this one puts them together.
+/// Loads the whole database. One thread reads and decodes the rows while this one assembles the state.
 fn load(
     connection: Connection,
     mut observe: impl FnMut(&Row) + Send,
-) -> rusqlite::Result<(Connection, Checksums, Recovered)> {
-    let (sender, batches) = std::sync::mpsc::sync_channel::<Vec<Content>>(MAX_WAITING);
+) -> rusqlite::Result<(Connection, Checksums, RecoveredRows)> {
+    let (sender, batches) = std::sync::mpsc::sync_channel::<Vec<DecodedRow>>(MAX_QUEUED_BATCHES);
     thread::scope(|scope| {
         let reading = scope.spawn(move || {
-            let mut batch = Vec::with_capacity(ROWS_AT_ONCE);
+            let mut batch = Vec::with_capacity(LOAD_BATCH_ROWS);
             let mut versions = RowVersions::default();
             let outcome = each_row(&connection, |row| {
                 versions.observe(&row);
                 observe(&row);
-                batch.push(Content::of(row));
-                if batch.len() == ROWS_AT_ONCE {
-                    sender.send(std::mem::replace(&mut batch, Vec::with_capacity(ROWS_AT_ONCE))).ok();
+                batch.push(DecodedRow::of(row));
+                if batch.len() == LOAD_BATCH_ROWS {
+                    sender.send(std::mem::replace(&mut batch, Vec::with_capacity(LOAD_BATCH_ROWS))).ok();
                 }
             });
             sender.send(batch).ok();

@@ -8,14 +8,14 @@ use std::thread;
 
 use rusqlite::{Connection, Transaction, TransactionBehavior};
 use symbolon_core::mutants::{self, Mutant};
-use symbolon_core::replica::{Auditor, Row, Table, WriteId};
+use symbolon_core::replica::{Row, StoreVerifier, Table, WriteId};
 use symbolon_core::wire::row::META_KEY;
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
 use super::sqlite::{classify, connect, each_row};
-use super::{imports, pins, trail, trail_index};
-use crate::runtime::ports::{Pending, Report, Store, StoreError};
+use super::{audit_index, audit_table, imports, pins};
+use crate::runtime::ports::{BoxFuture, Store, StoreError, StoreReport};
 
 /// A transaction with this many rows takes no further batches.
 const MAX_GROUP_ROWS: usize = 4096;
@@ -25,52 +25,55 @@ const STACK_BYTES: usize = 512 << 10;
 /// The queue of the writing thread. It has no limit of its own: the driver takes no input while too many writes are
 /// open.
 pub(super) struct StoreWriter {
-    orders: Sender<Order>,
+    commands: Sender<WriterCommand>,
     path: PathBuf,
-    reports: mpsc::UnboundedSender<Report>,
+    reports: mpsc::UnboundedSender<StoreReport>,
 }
 
-enum Order {
+enum WriterCommand {
     Commit(WriteId, Vec<Row>),
-    Note(Row),
-    /// Sends a message when all earlier orders are written.
-    Tell(oneshot::Sender<()>),
+    BestEffort(Row),
+    /// Signals when all earlier commands have been written.
+    Flush(oneshot::Sender<()>),
     Close(oneshot::Sender<()>),
 }
 
 impl StoreWriter {
-    pub(super) fn start(database: Database, reports: mpsc::UnboundedSender<Report>) -> std::io::Result<StoreWriter> {
-        let (orders, queue) = channel();
+    pub(super) fn start(
+        database: Database,
+        reports: mpsc::UnboundedSender<StoreReport>,
+    ) -> std::io::Result<StoreWriter> {
+        let (commands, queue) = channel();
         let (path, to) = (database.path.clone(), reports.clone());
         thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
             if let Some(closed) = write(database, &queue, &to) {
                 closed.send(()).ok();
             }
         })?;
-        Ok(StoreWriter { orders, path, reports })
+        Ok(StoreWriter { commands, path, reports })
     }
 }
 
 impl Store for StoreWriter {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         // This fails only if the thread has ended, and then the error was already reported.
-        self.orders.send(Order::Commit(id, batch)).ok();
+        self.commands.send(WriterCommand::Commit(id, batch)).ok();
     }
 
     fn note(&self, row: Row) {
-        self.orders.send(Order::Note(row)).ok();
+        self.commands.send(WriterCommand::BestEffort(row)).ok();
     }
 
-    fn noted(&self) -> Pending<()> {
+    fn noted(&self) -> BoxFuture<()> {
         let (written, wait) = oneshot::channel();
-        self.orders.send(Order::Tell(written)).ok();
+        self.commands.send(WriterCommand::Flush(written)).ok();
         Box::pin(async move { wait.await.unwrap_or_default() })
     }
 
-    fn scrub(&self, auditor: Auditor) {
+    fn scrub(&self, auditor: StoreVerifier) {
         let (path, reports) = (self.path.clone(), self.reports.clone());
         let check = move || match check(&path, &auditor) {
-            Ok(sound) => reports.send(Report::Scrubbed { sound }).unwrap_or_default(),
+            Ok(sound) => reports.send(StoreReport::Scrubbed { sound }).unwrap_or_default(),
             Err(problem) => tracing::warn!(%problem, "cannot check the database's integrity"),
         };
         if let Err(problem) = thread::Builder::new().name("scrub".into()).stack_size(STACK_BYTES).spawn(check) {
@@ -78,22 +81,22 @@ impl Store for StoreWriter {
         }
     }
 
-    fn close(self: Box<Self>) -> Pending<()> {
+    fn close(self: Box<Self>) -> BoxFuture<()> {
         let (closed, wait) = oneshot::channel();
-        self.orders.send(Order::Close(closed)).ok();
+        self.commands.send(WriterCommand::Close(closed)).ok();
         Box::pin(async move { wait.await.unwrap_or_default() })
     }
 }
 
 /// Returns true if the database is intact and its data matches the stored digest.
-fn check(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
-    match read_through(path, auditor) {
+fn check(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
+    match verify_contents(path, auditor) {
         Err(StoreError::Damaged { .. }) => Ok(false),
         outcome => outcome,
     }
 }
 
-fn read_through(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
+fn verify_contents(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
     let sqlite = |source| classify(path, source);
     let connection = connect(path)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
@@ -101,19 +104,26 @@ fn read_through(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
         return Ok(false);
     }
     // A single transaction, so that all rows belong to the same state.
-    let moment = connection.unchecked_transaction().map_err(sqlite)?;
+    let snapshot = connection.unchecked_transaction().map_err(sqlite)?;
     let (mut audit, mut is_readable) = (auditor.clone().begin(), true);
-    let checksums = each_row(&moment, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
+    let checksums =
+        each_row(&snapshot, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
     Ok(is_readable && audit.is_sound() && checksums.verify().is_ok())
 }
 
-/// Waits for an order. Meanwhile, it indexes the audit entries that an older build has written.
-fn next_order(database: &Database, queue: &Receiver<Order>, is_indexing: &mut bool) -> Option<Order> {
+/// Waits for the next command. Meanwhile, it indexes the audit entries that an older build has written.
+fn next_command(
+    database: &Database,
+    queue: &Receiver<WriterCommand>,
+    is_indexing: &mut bool,
+) -> Option<WriterCommand> {
     while *is_indexing {
         match queue.try_recv() {
             // After an error, later commits continue the work and report any damage.
-            Err(TryRecvError::Empty) => *is_indexing = database.maintain_audit_log(trail::MAX_ROWS).unwrap_or(false),
-            order => return order.ok(),
+            Err(TryRecvError::Empty) => {
+                *is_indexing = database.maintain_audit_log(audit_table::MAX_ROWS).unwrap_or(false)
+            }
+            command => return command.ok(),
         }
     }
     queue.recv().ok()
@@ -122,27 +132,27 @@ fn next_order(database: &Database, queue: &Receiver<Order>, is_indexing: &mut bo
 /// Writes groups of batches until the store is closed or the queue has no sender left.
 fn write(
     mut database: Database,
-    queue: &Receiver<Order>,
-    reports: &mpsc::UnboundedSender<Report>,
+    queue: &Receiver<WriterCommand>,
+    reports: &mpsc::UnboundedSender<StoreReport>,
 ) -> Option<oneshot::Sender<()>> {
     let (mut failed, mut is_indexing) = (false, true);
-    while let Some(first) = next_order(&database, queue, &mut is_indexing) {
+    while let Some(first) = next_command(&database, queue, &mut is_indexing) {
         let (mut group, mut notes, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
         let mut rows = 0;
         let mut next = Some(first);
         let mut closing = None;
-        while let Some(order) = next.take() {
-            match order {
-                Order::Commit(id, batch) => {
+        while let Some(command) = next.take() {
+            match command {
+                WriterCommand::Commit(id, batch) => {
                     rows += batch.len();
                     group.push((id, batch));
                 }
-                Order::Note(row) => {
+                WriterCommand::BestEffort(row) => {
                     rows += 1;
                     notes.push(row);
                 }
-                Order::Tell(written) => waiting.push(written),
-                Order::Close(closed) => {
+                WriterCommand::Flush(written) => waiting.push(written),
+                WriterCommand::Close(closed) => {
                     closing = Some(closed);
                     break;
                 }
@@ -152,15 +162,15 @@ fn write(
         let last = group.last().map(|(last, _)| *last);
         if !failed && (last.is_some() || !notes.is_empty()) {
             match (database.commit(group.iter().flat_map(|(_, batch)| batch).chain(&notes)), last) {
-                (Ok(()), Some(last)) => reports.send(Report::Written(last)).unwrap_or_default(),
+                (Ok(()), Some(last)) => reports.send(StoreReport::Written(last)).unwrap_or_default(),
                 (Err(problem), Some(_)) => {
                     (failed, is_indexing) = (true, false);
                     let reason = problem.to_string();
                     // Reopening would not help, nor find damage in pages that only commits use.
                     if classify(&database.path, problem).is_corrupt() {
-                        reports.send(Report::Scrubbed { sound: false }).ok();
+                        reports.send(StoreReport::Scrubbed { sound: false }).ok();
                     }
-                    reports.send(Report::Failed(reason)).ok();
+                    reports.send(StoreReport::Failed(reason)).ok();
                 }
                 (Ok(()), None) => {}
                 (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
@@ -199,7 +209,7 @@ impl Database {
     /// The transaction failed.
     pub fn maintain_audit_log(&self, max_rows: i64) -> rusqlite::Result<bool> {
         let transaction = self.connection.unchecked_transaction()?;
-        let has_more = trail_index::maintain(&transaction, max_rows)?;
+        let has_more = audit_index::maintain(&transaction, max_rows)?;
         transaction.commit().map(|()| has_more)
     }
 
@@ -207,7 +217,7 @@ impl Database {
     ///
     /// # Errors
     /// The database cannot be read, for a reason other than damage.
-    pub fn is_intact(&self, auditor: &Auditor) -> Result<bool, StoreError> {
+    pub fn is_intact(&self, auditor: &StoreVerifier) -> Result<bool, StoreError> {
         check(&self.path, auditor)
     }
 
@@ -222,14 +232,14 @@ impl Database {
         let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
         for row @ Row { table, key, value } in rows {
             match table {
-                Table::Audit => trail::add(&transaction, key, value.as_deref().unwrap_or_default())?,
+                Table::Audit => audit_table::add(&transaction, key, value.as_deref().unwrap_or_default())?,
                 Table::Imports => import_record = value.as_deref(),
                 Table::Meta if key == META_KEY => meta = value.as_deref(),
                 _ => {
                     checksums.replace(&transaction, row)?;
                     match value {
-                        Some(value) => transaction.prepare_cached(put(*table))?.execute((key, value))?,
-                        None => transaction.prepare_cached(delete(*table))?.execute([key])?,
+                        Some(value) => transaction.prepare_cached(upsert_sql(*table))?.execute((key, value))?,
+                        None => transaction.prepare_cached(delete_sql(*table))?.execute([key])?,
                     };
                     changed = true;
                     pinned |= *table == Table::Pinned;
@@ -242,16 +252,16 @@ impl Database {
         transaction.commit()?;
         // The record follows the transaction: after a crash between the two, the next start derives it from the database.
         if let Some(record) = import_record {
-            imports::write(&imports::beside(peers), record);
+            imports::write(&imports::path_for(peers), record);
         }
-        if pinned && let Err(problem) = pins::keep(peers, connection) {
+        if pinned && let Err(problem) = pins::sync_file(peers, connection) {
             tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
         }
         Ok(())
     }
 }
 
-pub(super) fn put(table: Table) -> &'static str {
+pub(super) fn upsert_sql(table: Table) -> &'static str {
     match table {
         Table::Cells => "INSERT OR REPLACE INTO cells (key, value) VALUES (?1, ?2)",
         Table::Marks => "INSERT OR REPLACE INTO marks (key, value) VALUES (?1, ?2)",
@@ -268,7 +278,7 @@ pub(super) fn put(table: Table) -> &'static str {
     }
 }
 
-fn delete(table: Table) -> &'static str {
+fn delete_sql(table: Table) -> &'static str {
     match table {
         Table::Cells => "DELETE FROM cells WHERE key = ?1",
         Table::Marks => "DELETE FROM marks WHERE key = ?1",

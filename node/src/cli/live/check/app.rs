@@ -18,7 +18,7 @@ pub(super) struct CheckApp {
     pub(super) secret: Zeroizing<String>,
 }
 
-/// What a node answered.
+/// The status and JSON body of a node's response.
 pub(super) struct JsonResponse {
     pub(super) status: u16,
     pub(super) body: Value,
@@ -35,34 +35,34 @@ impl CheckApp {
     /// Sends a form with the app's id and secret.
     pub(super) async fn post(
         &self,
-        place: &CheckedNode,
+        node: &CheckedNode,
         path: &str,
         fields: &[(&str, &str)],
     ) -> Result<JsonResponse, String> {
-        let own = [("client_id", self.id.as_str()), ("client_secret", self.secret.as_str())];
-        let form = serde_urlencoded::to_string([&own, fields].concat()).map_err(|e| e.to_string())?;
+        let credentials = [("client_id", self.id.as_str()), ("client_secret", self.secret.as_str())];
+        let form = serde_urlencoded::to_string([&credentials, fields].concat()).map_err(|e| e.to_string())?;
         let request = Request::post(path).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        self.send(place, request.body(Full::from(form)).map_err(|e| e.to_string())?).await
+        self.send(node, request.body(Full::from(form)).map_err(|e| e.to_string())?).await
     }
 
-    /// Asks with an access token.
-    pub(super) async fn get(&self, place: &CheckedNode, path: &str, token: &str) -> Result<JsonResponse, String> {
+    /// Sends a GET request with an access token.
+    pub(super) async fn get(&self, node: &CheckedNode, path: &str, token: &str) -> Result<JsonResponse, String> {
         let request = Request::get(path).header(AUTHORIZATION, format!("Bearer {token}"));
-        self.send(place, request.body(Full::default()).map_err(|e| e.to_string())?).await
+        self.send(node, request.body(Full::default()).map_err(|e| e.to_string())?).await
     }
 
     /// Introspects a token at a node, and returns whether the token is active.
-    pub(super) async fn introspect(&self, place: &CheckedNode, token: &str) -> Result<bool, String> {
-        let told = self.post(place, "/introspect", &[("token", token)]).await?.success()?;
-        told["active"].as_bool().ok_or_else(|| "the introspection response has no `active` field".to_owned())
+    pub(super) async fn introspect(&self, node: &CheckedNode, token: &str) -> Result<bool, String> {
+        let body = self.post(node, "/introspect", &[("token", token)]).await?.success()?;
+        body["active"].as_bool().ok_or_else(|| "the introspection response has no `active` field".to_owned())
     }
 
     async fn send(
         &self,
-        place: &CheckedNode,
+        node: &CheckedNode,
         request: Request<Full<hyper::body::Bytes>>,
     ) -> Result<JsonResponse, String> {
-        let response = self.client.exchange(&place.origin, request).await?;
+        let response = self.client.exchange(&node.origin, request).await?;
         let body = serde_json::from_slice(response.body()).unwrap_or_default();
         Ok(JsonResponse { status: response.status().as_u16(), body })
     }

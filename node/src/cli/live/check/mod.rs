@@ -1,23 +1,23 @@
-//! `symbolon check`: runs the usual flows of people and apps against every node, with a user, a scope and a client of
-//! its own. It leaves none of them behind.
+//! `symbolon check`: runs common user and app flows against every node, with a temporary user, scope and client that
+//! it deletes afterwards.
 
 mod app;
 mod browser;
 mod certificate;
-mod golden;
 mod id_token;
-mod in_turn;
 mod report;
+mod round_robin;
+mod sign_in;
 mod tally;
-mod things;
+mod test_objects;
 
 use serde_json::Value;
 use symbolon_api::nodes::{KnownNode, NodeList};
 use symbolon_api::readiness::Readiness;
 
 use self::report::CheckReport;
+use super::connection::{GlobalArgs, RemoteNode};
 use super::issuer_warning::{self, IssuerWarning};
-use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
@@ -36,7 +36,7 @@ pub(in crate::cli) enum CheckCommand {
         #[command(flatten)]
         which: NodeSelection,
         #[command(flatten)]
-        args: golden::GoldenArgs,
+        args: sign_in::SignInArgs,
     },
     /// Request tokens from the nodes in turn, and report failed requests and the longest outage.
     #[command(after_help = EXIT_CODES)]
@@ -44,7 +44,7 @@ pub(in crate::cli) enum CheckCommand {
         #[command(flatten)]
         which: NodeSelection,
         #[command(flatten)]
-        args: in_turn::InTurnArgs,
+        args: round_robin::LoopArgs,
     },
 }
 
@@ -62,7 +62,7 @@ struct Check {
     node: RemoteNode,
     /// The node that creates the test objects, as the report names it.
     home: CheckedNode,
-    places: Vec<CheckedNode>,
+    nodes: Vec<CheckedNode>,
     report: CheckReport,
 }
 
@@ -76,15 +76,15 @@ struct CheckedNode {
 }
 
 impl CheckCommand {
-    pub(super) async fn run(self, reach: &Reach) -> Result<(), Failure> {
+    pub(super) async fn run(self, globals: &GlobalArgs) -> Result<(), Failure> {
         let (CheckCommand::Golden { which, .. } | CheckCommand::Loop { which, .. }) = &self;
-        let check = match which.find(reach).await {
+        let check = match which.find(globals).await {
             Ok(check) => check,
             Err(failure @ Failure::Usage(_)) => return Err(failure),
-            Err(failure) => return CheckReport::new(reach.json, &[]).finish(Err(failure)),
+            Err(failure) => return CheckReport::new(globals.json, &[]).finish(Err(failure)),
         };
         let warning = IssuerWarning::fetch(&check.node).await.filter(|warning| warning.has_peers);
-        check.report.sum("warnings", warning.iter().map(|_| issuer_warning::NAME).collect());
+        check.report.set_field("warnings", warning.iter().map(|_| issuer_warning::NAME).collect());
         warning.iter().for_each(IssuerWarning::print);
         let outcome = match self {
             CheckCommand::Golden { args, .. } => args.run(&check).await,
@@ -95,64 +95,64 @@ impl CheckCommand {
 }
 
 impl NodeSelection {
-    async fn find(&self, reach: &Reach) -> Result<Check, Failure> {
-        let node = reach.any_node()?;
-        let known = known(&node).await?;
+    async fn find(&self, globals: &GlobalArgs) -> Result<Check, Failure> {
+        let node = globals.any_node()?;
+        let known = known_nodes(&node).await?;
         let named = |origin: &str| {
-            if let Some(known) = known.iter().find(|place| place.origin == origin) {
+            if let Some(known) = known.iter().find(|target| target.origin == origin) {
                 return Ok(known.clone());
             }
             Ok(CheckedNode { name: Target::parse(origin)?.authority, id: None, origin: origin.to_owned() })
         };
         let home = named(&node.origin).map_err(Failure::Usage)?;
-        let places = match reach.url.is_empty() {
+        let targets = match globals.url.is_empty() {
             true => known,
             false => {
-                let named = reach.url.iter().map(|url| named(url.trim_end_matches('/')));
+                let named = globals.url.iter().map(|url| named(url.trim_end_matches('/')));
                 named.collect::<Result<_, String>>().map_err(Failure::Usage)?
             }
         };
-        let places = self.without_skipped(places)?;
-        let report = CheckReport::new(node.json, &places);
-        Ok(Check { node, home, places, report })
+        let targets = self.without_skipped(targets)?;
+        let report = CheckReport::new(node.json, &targets);
+        Ok(Check { node, home, nodes: targets, report })
     }
 
-    fn without_skipped(&self, mut places: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
-        if let Some(unknown) = self.skip.iter().find(|name| places.iter().all(|place| place.name != **name)) {
-            let names: Vec<&str> = places.iter().map(|place| place.name.as_str()).collect();
+    fn without_skipped(&self, mut targets: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
+        if let Some(unknown) = self.skip.iter().find(|name| targets.iter().all(|target| target.name != **name)) {
+            let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
             return Err(Failure::Usage(format!(
                 "--skip {unknown}: no such node; the nodes are {}",
                 names.join(", ")
             )));
         }
-        places.retain(|place| !self.skip.contains(&place.name));
-        if places.is_empty() { Err(Failure::Usage("--skip excludes every node".into())) } else { Ok(places) }
+        targets.retain(|target| !self.skip.contains(&target.name));
+        if targets.is_empty() { Err(Failure::Usage("--skip excludes every node".into())) } else { Ok(targets) }
     }
 }
 
 /// All nodes that this node lists, including itself, sorted by name.
-async fn known(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
+async fn known_nodes(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
     let NodeList { nodes } = node.get("/api/admin/nodes").await?;
-    let place = |one: &KnownNode| {
+    let target = |one: &KnownNode| {
         let name = show::printable(one.name.as_ref().unwrap_or(&one.node_id));
         let origin = if one.is_self { &node.origin } else { one.address.trim_end_matches('/') };
         CheckedNode { name, id: Some(one.node_id.clone()), origin: origin.to_owned() }
     };
-    let mut places: Vec<CheckedNode> = nodes.iter().filter(|one| one.is_self || one.pinned).map(place).collect();
-    places.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(places)
+    let mut targets: Vec<CheckedNode> = nodes.iter().filter(|one| one.is_self || one.pinned).map(target).collect();
+    targets.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(targets)
 }
 
 /// Fetches the readiness that a node reports about itself.
-async fn readiness(check: &Check, place: &CheckedNode) -> Result<Readiness, String> {
+async fn readiness(check: &Check, target: &CheckedNode) -> Result<Readiness, String> {
     let endpoint = ("GET", "/readyz");
-    let response = check.node.others.ask(&place.origin, endpoint, None, None).await?;
-    Ok(Reply::new(&place.origin, endpoint, response.body).decode()?)
+    let response = check.node.peer_client.ask(&target.origin, endpoint, None, None).await?;
+    Ok(Reply::new(&target.origin, endpoint, response.body).decode()?)
 }
 
 /// The reason for a refusal, from an error body in either the node's own format or OAuth's.
 fn reason(status: u16, body: &Value) -> String {
     let text = |name: &str| body[name].as_str().map(show::printable);
-    let said = text("message").or_else(|| text("error_description")).or_else(|| text("error"));
-    format!("{} (status {status})", said.as_deref().unwrap_or("no reason given"))
+    let message = text("message").or_else(|| text("error_description")).or_else(|| text("error"));
+    format!("{} (status {status})", message.as_deref().unwrap_or("no reason given"))
 }

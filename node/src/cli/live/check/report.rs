@@ -1,5 +1,5 @@
-//! The report of a check: a line for each step while it goes on, or one JSON document at its end. A step that went well at several nodes in a
-//! row takes one line.
+//! The output of a check: one line per step as it runs, or one JSON document at the end. A step that passes on
+//! several nodes in a row shares one line.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -35,98 +35,98 @@ const JSON_NAMES: [(&str, &str); 16] = [
 
 pub(super) struct CheckReport {
     json: bool,
-    /// Of the longest name.
+    /// The length of the longest node name, for aligning columns.
     width: usize,
     /// How many nodes are checked.
-    places: usize,
+    node_count: usize,
     /// The last step that passed. It is not printed yet, since it may pass at the next node, too.
-    open: RefCell<Option<PassedStep>>,
+    pending: RefCell<Option<PassedStep>>,
     steps: RefCell<Vec<Value>>,
-    sums: RefCell<Map<String, Value>>,
+    summary: RefCell<Map<String, Value>>,
 }
 
 /// A step of the check, and the nodes at which it passed.
 struct PassedStep {
-    what: String,
+    label: String,
     names: Vec<String>,
     longest: Duration,
 }
 
 impl CheckReport {
-    pub(super) fn new(json: bool, places: &[CheckedNode]) -> CheckReport {
-        let width = places.iter().map(|place| place.name.chars().count()).max().unwrap_or_default().max(EACH.len());
+    pub(super) fn new(json: bool, nodes: &[CheckedNode]) -> CheckReport {
+        let width = nodes.iter().map(|node| node.name.chars().count()).max().unwrap_or_default().max(EACH.len());
         CheckReport {
             json,
             width,
-            places: places.len(),
-            open: RefCell::default(),
+            node_count: nodes.len(),
+            pending: RefCell::default(),
             steps: RefCell::default(),
-            sums: RefCell::default(),
+            summary: RefCell::default(),
         }
     }
 
-    /// Runs a step at a node. `what` follows the node's name in the report, as in "is ready".
+    /// Runs a step on a node. `label` follows the node's name in the report, as in "is ready".
     pub(super) async fn step<T>(
         &self,
-        place: &CheckedNode,
-        what: &str,
+        node: &CheckedNode,
+        label: &str,
         act: impl Future<Output = Result<T, String>>,
     ) -> Result<T, Failure> {
         let begin = Instant::now();
         let outcome = act.await;
-        self.tell(place, what, begin.elapsed(), outcome.as_ref().err().map(String::as_str));
-        outcome.map_err(|problem| failed(place, what, &problem))
+        self.record(node, label, begin.elapsed(), outcome.as_ref().err().map(String::as_str));
+        outcome.map_err(|problem| failed(node, label, &problem))
     }
 
     /// Reports that a step passed at a node, or failed with `problem`.
-    pub(super) fn tell(&self, place: &CheckedNode, what: &str, took: Duration, problem: Option<&str>) {
-        let ms = took.as_millis();
+    pub(super) fn record(&self, node: &CheckedNode, label: &str, elapsed: Duration, problem: Option<&str>) {
+        let ms = elapsed.as_millis();
         self.steps
             .borrow_mut()
-            .push(json!({ "node": place.name, "step": json_name(what), "ms": ms, "problem": problem }));
+            .push(json!({ "node": node.name, "step": json_name(label), "ms": ms, "problem": problem }));
         if let Some(problem) = problem {
-            self.line(&self.words("FAILED", took, &place.name, &format!("{what}: {problem}")));
+            self.line(&self.format_line("FAILED", elapsed, &node.name, &format!("{label}: {problem}")));
             return;
         }
-        let is_same = self.open.borrow().as_ref().is_some_and(|open| open.what == what);
+        let is_same = self.pending.borrow().as_ref().is_some_and(|pending| pending.label == label);
         if !is_same {
             self.flush();
         }
-        let mut open = self.open.borrow_mut();
-        let new = || PassedStep { what: what.to_owned(), names: Vec::new(), longest: Duration::ZERO };
-        let open = open.get_or_insert_with(new);
-        open.names.push(place.name.clone());
-        open.longest = open.longest.max(took);
+        let mut pending = self.pending.borrow_mut();
+        let new = || PassedStep { label: label.to_owned(), names: Vec::new(), longest: Duration::ZERO };
+        let pending = pending.get_or_insert_with(new);
+        pending.names.push(node.name.clone());
+        pending.longest = pending.longest.max(elapsed);
     }
 
-    fn words(&self, verdict: &str, took: Duration, who: &str, what: &str) -> String {
-        format!("{verdict:<6}  {:>5} ms  {who:<width$}  {what}", took.as_millis(), width = self.width)
+    fn format_line(&self, verdict: &str, elapsed: Duration, who: &str, label: &str) -> String {
+        format!("{verdict:<6}  {:>5} ms  {who:<width$}  {label}", elapsed.as_millis(), width = self.width)
     }
 
     /// Prints the pending line of the last step that passed.
     fn flush(&self) {
-        let Some(PassedStep { what, names, longest }) = self.open.take() else { return };
-        let is_each = names.len() > 1 && names.len() == self.places;
+        let Some(PassedStep { label, names, longest }) = self.pending.take() else { return };
+        let is_each = names.len() > 1 && names.len() == self.node_count;
         let who = if is_each { EACH.to_owned() } else { names.join(", ") };
-        self.print(&self.words("ok", longest, &who, &what));
+        self.print(&self.format_line("ok", longest, &who, &label));
     }
 
-    /// A line for people.
+    /// Prints a line of text output, after any pending step.
     pub(super) fn line(&self, text: &str) {
         self.flush();
         self.print(text);
     }
 
-    /// Prints a line. It is no failure if nobody reads it.
+    /// Prints a line unless the output is JSON. Errors such as a closed pipe are ignored.
     fn print(&self, text: &str) {
         if !self.json {
             print(&format!("{text}\n")).ok();
         }
     }
 
-    /// A figure for programs.
-    pub(super) fn sum(&self, name: &str, value: Value) {
-        self.sums.borrow_mut().insert(name.to_owned(), value);
+    /// Sets a top-level field of the JSON report.
+    pub(super) fn set_field(&self, name: &str, value: Value) {
+        self.summary.borrow_mut().insert(name.to_owned(), value);
     }
 
     /// Ends the report with the outcome of the check.
@@ -135,7 +135,7 @@ impl CheckReport {
         if !self.json {
             return outcome;
         }
-        let mut all = self.sums.into_inner();
+        let mut all = self.summary.into_inner();
         all.insert("passed".into(), outcome.is_ok().into());
         let problem = outcome.as_ref().err().map(Failure::message);
         all.insert("problem".into(), problem.into());
@@ -150,6 +150,6 @@ fn json_name(label: &str) -> &str {
 }
 
 /// The error that names the node and the step at which a check failed.
-pub(super) fn failed(place: &CheckedNode, what: &str, problem: &str) -> Failure {
-    Failure::Failed(format!("the check failed on {} at step \"{what}\": {problem}", place.name))
+pub(super) fn failed(node: &CheckedNode, label: &str, problem: &str) -> Failure {
+    Failure::Failed(format!("the check failed on {} at step \"{label}\": {problem}", node.name))
 }

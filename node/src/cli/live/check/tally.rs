@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use super::{Check, CheckedNode};
 
 /// The maximum number of unanswered requests and node failures that are listed. Further ones are only counted.
-const MAX_TOLD: usize = 1000;
+const MAX_LISTED: usize = 1000;
 
-/// What came of a number.
+/// The outcome of one numbered request.
 pub(super) struct RequestOutcome {
     pub(super) number: u64,
     /// When the request's outcome was known, measured from the start of the check.
@@ -21,88 +21,88 @@ pub(super) struct RequestOutcome {
 
 /// One request at one node, with its times measured from the start of the check.
 pub(super) struct Attempt {
-    pub(super) place: usize,
+    pub(super) node: usize,
     pub(super) began: Duration,
     pub(super) ended: Duration,
-    pub(super) problem: Option<AnswerProblem>,
+    pub(super) problem: Option<AttemptError>,
 }
 
-/// What is wrong with an answer.
-pub(super) enum AnswerProblem {
-    /// The node did not do what it was asked for, so another node was asked.
-    Silent(String),
+/// Why an attempt failed.
+pub(super) enum AttemptError {
+    /// The node timed out or returned an error, so the next node was tried.
+    Unavailable(String),
     /// The node reported a valid token as inactive.
-    Wrong,
+    TokenInactive,
 }
 
-/// What is good enough.
-pub(super) struct Limits {
+/// The conditions under which the check passes.
+pub(super) struct PassCriteria {
     pub(super) longest_gap: Duration,
     pub(super) expects_failure: bool,
 }
 
-/// All that was counted.
+/// The accumulated results of all requests.
 pub(super) struct Tally {
-    pub(super) asked: u64,
+    pub(super) requests: u64,
     pub(super) longest_gap: Duration,
     missing: Vec<u64>,
     missing_count: u64,
     last_answer: Duration,
-    nodes: Vec<Health>,
-    past: Vec<NodeOutage>,
+    nodes: Vec<NodeHealth>,
+    past_outages: Vec<NodeOutage>,
 }
 
-/// How a node does.
+/// The failures and the current outage of one node.
 #[derive(Default)]
-struct Health {
+struct NodeHealth {
     last_success: Duration,
     outage: Option<NodeOutage>,
     failures: u64,
-    wrong: u64,
+    false_rejections: u64,
 }
 
 /// A period during which a node failed requests.
 struct NodeOutage {
-    place: usize,
+    node: usize,
     from: Duration,
     /// The start time of the last request that failed.
     last: Duration,
     to: Option<Duration>,
-    why: String,
+    reason: String,
 }
 
 impl Tally {
-    pub(super) fn new(places: usize) -> Tally {
-        let nodes = (0..places).map(|_| Health::default()).collect();
-        let nothing = Duration::ZERO;
+    pub(super) fn new(targets: usize) -> Tally {
+        let nodes = (0..targets).map(|_| NodeHealth::default()).collect();
+        let zero = Duration::ZERO;
         Tally {
-            asked: 0,
-            longest_gap: nothing,
+            requests: 0,
+            longest_gap: zero,
             missing: Vec::new(),
             missing_count: 0,
-            last_answer: nothing,
+            last_answer: zero,
             nodes,
-            past: Vec::new(),
+            past_outages: Vec::new(),
         }
     }
 
     /// Records the outcome of one numbered request.
-    pub(super) fn take(&mut self, told: &RequestOutcome, check: &Check) {
-        self.longest_gap = self.longest_gap.max(told.at.saturating_sub(self.last_answer));
-        if told.is_answered {
-            self.last_answer = self.last_answer.max(told.at);
+    pub(super) fn record(&mut self, result: &RequestOutcome, check: &Check) {
+        self.longest_gap = self.longest_gap.max(result.at.saturating_sub(self.last_answer));
+        if result.is_answered {
+            self.last_answer = self.last_answer.max(result.at);
         } else {
             self.missing_count += 1;
-            if self.missing.len() < MAX_TOLD {
-                self.missing.push(told.number);
+            if self.missing.len() < MAX_LISTED {
+                self.missing.push(result.number);
             }
         }
-        for attempt in &told.attempts {
-            if let Some(news) = self.nodes[attempt.place].take(attempt, &mut self.past) {
+        for attempt in &result.attempts {
+            if let Some(change) = self.nodes[attempt.node].record(attempt, &mut self.past_outages) {
                 check.report.line(&format!(
-                    "{}  {} {news}",
+                    "{}  {} {change}",
                     seconds(attempt.began),
-                    check.places[attempt.place].name
+                    check.nodes[attempt.node].name
                 ));
             }
         }
@@ -122,63 +122,66 @@ impl Tally {
     }
 
     /// The outages of each node, for the JSON report.
-    pub(super) fn failures(&self, places: &[CheckedNode]) -> Vec<Value> {
-        let outages = self.past.iter().chain(self.nodes.iter().filter_map(|node| node.outage.as_ref()));
-        let told = outages.map(|outage| {
+    pub(super) fn failures(&self, targets: &[CheckedNode]) -> Vec<Value> {
+        let outages = self.past_outages.iter().chain(self.nodes.iter().filter_map(|node| node.outage.as_ref()));
+        let result = outages.map(|outage| {
             let ms = |time: Duration| time.as_millis();
             let (from, to) = (ms(outage.from), outage.to.map(ms));
-            json!({ "node": places[outage.place].name, "from_ms": from, "to_ms": to, "problem": outage.why })
+            json!({ "node": targets[outage.node].name, "from_ms": from, "to_ms": to, "problem": outage.reason })
         });
-        told.collect()
+        result.collect()
     }
 
-    /// A sentence for people.
+    /// A one-sentence summary for the text output.
     pub(super) fn summary(&self) -> String {
-        let (asked, longest) = (self.asked, self.longest_gap.as_millis());
+        let (requests, longest) = (self.requests, self.longest_gap.as_millis());
         let missing = match self.missing_count {
             0 => "none failed".to_owned(),
             some => format!("{some} failed ({})", self.missing().join(", ")),
         };
-        format!("{asked} token requests, {missing}; the longest time without a response was {longest} ms.")
+        format!("{requests} token requests, {missing}; the longest time without a response was {longest} ms.")
     }
 
-    /// What is not good enough.
-    pub(super) fn problems(&self, places: &[CheckedNode], limits: &Limits) -> Vec<String> {
+    /// Describes each criterion that was not met.
+    pub(super) fn problems(&self, targets: &[CheckedNode], criteria: &PassCriteria) -> Vec<String> {
         let mut problems = Vec::new();
         if self.missing_count > 0 {
-            problems.push(format!("{} of {} token requests failed", self.missing_count, self.asked));
+            problems.push(format!("{} of {} token requests failed", self.missing_count, self.requests));
         }
-        if self.longest_gap > limits.longest_gap {
-            let [longest, limit] = [self.longest_gap, limits.longest_gap].map(|time| time.as_millis());
+        if self.longest_gap > criteria.longest_gap {
+            let [longest, limit] = [self.longest_gap, criteria.longest_gap].map(|time| time.as_millis());
             problems.push(format!("no node responded for {longest} ms, but --longest-gap allows only {limit} ms"));
         }
-        for (node, place) in self.nodes.iter().zip(places) {
-            if node.wrong > 0 {
-                problems.push(format!("{} reported a valid token as inactive {} times", place.name, node.wrong));
+        for (node, place) in self.nodes.iter().zip(targets) {
+            if node.false_rejections > 0 {
+                problems.push(format!(
+                    "{} reported a valid token as inactive {} times",
+                    place.name, node.false_rejections
+                ));
             }
-            if node.failures > 0 && !limits.expects_failure {
+            if node.failures > 0 && !criteria.expects_failure {
                 problems.push(format!(
                     "{} failed {} times; pass --expect-failover if this was intended",
                     place.name, node.failures
                 ));
             }
         }
-        if limits.expects_failure && self.nodes.iter().all(|node| node.failures == 0) {
+        if criteria.expects_failure && self.nodes.iter().all(|node| node.failures == 0) {
             problems.push("--expect-failover was given, but no node failed".to_owned());
         }
         problems
     }
 }
 
-impl Health {
+impl NodeHealth {
     /// Records one attempt at a node. Returns a message if the node's health changed.
-    fn take(&mut self, attempt: &Attempt, past: &mut Vec<NodeOutage>) -> Option<String> {
-        let Attempt { place, began, ended, problem } = attempt;
-        let why = match problem {
-            Some(AnswerProblem::Silent(why)) => why,
-            Some(AnswerProblem::Wrong) => {
-                self.wrong += 1;
-                return (self.wrong == 1).then(|| "reported a valid token as inactive".to_owned());
+    fn record(&mut self, attempt: &Attempt, past: &mut Vec<NodeOutage>) -> Option<String> {
+        let Attempt { node: place, began, ended, problem } = attempt;
+        let reason = match problem {
+            Some(AttemptError::Unavailable(reason)) => reason,
+            Some(AttemptError::TokenInactive) => {
+                self.false_rejections += 1;
+                return (self.false_rejections == 1).then(|| "reported a valid token as inactive".to_owned());
             }
             None => {
                 self.last_success = self.last_success.max(*began);
@@ -186,7 +189,7 @@ impl Health {
                 let mut outage = self.outage.take_if(|outage| outage.last < *began)?;
                 outage.to = Some(*ended);
                 let lasted = ended.saturating_sub(outage.from).as_millis();
-                if past.len() < MAX_TOLD {
+                if past.len() < MAX_LISTED {
                     past.push(outage);
                 }
                 return Some(format!("recovered after {lasted} ms"));
@@ -200,8 +203,9 @@ impl Health {
             }
             None if *began < self.last_success => None,
             none => {
-                *none = Some(NodeOutage { place: *place, from: *began, last: *began, to: None, why: why.clone() });
-                Some(format!("failed: {why}"))
+                *none =
+                    Some(NodeOutage { node: *place, from: *began, last: *began, to: None, reason: reason.clone() });
+                Some(format!("failed: {reason}"))
             }
         }
     }

@@ -12,9 +12,9 @@ use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsTest
 
 pub(super) use self::output::presets;
 use self::values::{Changes, Keys};
-use super::edit::{self, Reads};
-use super::reach::{RemoteNode, segment};
-use super::{UNCHANGED, WaitArgs, change_or, made, show};
+use super::connection::{RemoteNode, segment};
+use super::edit::{self, ReadMode};
+use super::{UNCHANGED, WaitArgs, change_or, show, submit};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/settings";
@@ -117,14 +117,14 @@ impl SettingsCommand {
             }
             SettingsCommand::Unset { section, keys, options } => {
                 let values = Keys::of(&section)?.defaults(&keys)?;
-                save(node, &section, Reads::Nothing, |_| Ok(values.clone()), &options).await
+                save(node, &section, ReadMode::Nothing, |_| Ok(values.clone()), &options).await
             }
             SettingsCommand::Remove { section, wait } => {
                 let (done, unchanged) = (format!("removed {section}"), format!("the cluster does not set {section}"));
                 change_or(node, ("DELETE", &path_of(&section)), &wait, &done, &unchanged).await
             }
             SettingsCommand::Test { section, changes, to, user } => {
-                let stored = if changes.reads() == Reads::Nothing {
+                let stored = if changes.reads() == ReadMode::Nothing {
                     Value::Null
                 } else {
                     stored_values(node, &section).await?
@@ -144,7 +144,7 @@ fn path_of(section: &str) -> String {
 
 /// The values of a section on this node; null for a provider that does not exist yet.
 async fn stored_values(node: &RemoteNode, section: &str) -> Result<Value, Failure> {
-    let answer = node.answer(("GET", &path_of(section)), None).await?;
+    let answer = node.response(("GET", &path_of(section)), None).await?;
     if answer.status == 404 {
         return Ok(Value::Null);
     }
@@ -157,7 +157,7 @@ async fn stored_values(node: &RemoteNode, section: &str) -> Result<Value, Failur
 async fn save(
     node: &RemoteNode,
     section: &str,
-    reads: Reads,
+    reads: ReadMode,
     mut values: impl FnMut(&Value) -> Result<BTreeMap<String, Value>, Failure>,
     options: &SaveArgs,
 ) -> Result<(), Failure> {
@@ -192,7 +192,7 @@ async fn test(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Resu
 
 async fn adopt(node: &RemoteNode, sections: Vec<String>, options: &SaveArgs) -> Result<(), Failure> {
     let body = json!(AdoptBody { sections, same_users: options.same_users });
-    let applied = made(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
+    let applied = submit(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
     let applied = applied.map_err(with_flag_name)?;
     let SettingsList { sections, .. } = applied.reply.decode()?;
     let names = sections.iter().map(|section| show::printable(&section.section)).collect::<Vec<_>>().join(", ");

@@ -5,7 +5,7 @@ use symbolon_api::presets::{PRESETS, Preset};
 use symbolon_api::settings::{SettingsList, SettingsSection, SettingsTestResult};
 
 use crate::cli::Failure;
-use crate::cli::live::reach::RemoteNode;
+use crate::cli::live::connection::RemoteNode;
 use crate::cli::live::show::{self, field};
 use crate::cli::reply::Reply;
 

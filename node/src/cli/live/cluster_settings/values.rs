@@ -13,7 +13,7 @@ use symbolon_server::config;
 use symbolon_server::config::options::{self, OptionKind};
 use symbolon_server::settings::{self, Field, Upload};
 
-use crate::cli::live::edit::Reads;
+use crate::cli::live::edit::ReadMode;
 use crate::cli::live::fields::Fields;
 use crate::cli::{Failure, ask_password};
 
@@ -60,9 +60,9 @@ impl Changes {
     }
 
     /// Only `+=` and `-=` need the stored section.
-    pub(super) fn reads(&self) -> Reads {
+    pub(super) fn reads(&self) -> ReadMode {
         let edits_list = |typed: &String| Argument::parse(0, typed).is_ok_and(|argument| argument.operator != "=");
-        if self.arguments.iter().any(edits_list) { Reads::Optional } else { Reads::Nothing }
+        if self.arguments.iter().any(edits_list) { ReadMode::Optional } else { ReadMode::Nothing }
     }
 
     /// Refuses to derive `allowed_groups` from a suspended provider's list, which has groups that were removed.
@@ -98,7 +98,7 @@ impl Changes {
                 typed.push(format!("{}={}", field.key, list.unwrap_or_else(|| field.default_value())));
             }
         }
-        values.extend(keys.parser().new_one(&typed)?);
+        values.extend(keys.parser().parse_new(&typed)?);
         let mut contents = Values::new();
         for argument in verbatim {
             let field = keys.find(&argument.key).expect("only known keys are read verbatim");
@@ -167,7 +167,7 @@ impl Keys {
             ));
         }
         let typed: Vec<String> = keys.iter().map(|key| format!("{key}=")).collect();
-        Ok(self.parser().new_one(&typed)?.into_iter().collect())
+        Ok(self.parser().parse_new(&typed)?.into_iter().collect())
     }
 
     fn find(&self, key: &str) -> Option<&Field> {

@@ -8,7 +8,7 @@ use symbolon_core::admin::apply::Run;
 
 use super::files::{self, TABLES};
 use crate::cli::Failure;
-use crate::cli::live::reach::RemoteNode;
+use crate::cli::live::connection::RemoteNode;
 use crate::cli::live::{query_string, show};
 
 /// The arguments of `symbolon export`.

@@ -137,11 +137,11 @@ fn copy_denials(objects: &mut [ConfigurationObject]) {
     for app in objects.iter().filter(|object| object.kind == "app") {
         let denied = app.fields.as_ref().and_then(|fields| fields.get("denied")?.as_array());
         for user in denied.into_iter().flatten().filter_map(Value::as_str) {
-            denials.entry(name::form(user)).or_default().push(app.name.clone());
+            denials.entry(name::normalize_name(user)).or_default().push(app.name.clone());
         }
     }
     for user in objects.iter_mut().filter(|object| object.kind == "user") {
-        if let (Some(apps), Some(fields)) = (denials.remove(&name::form(&user.name)), &mut user.fields) {
+        if let (Some(apps), Some(fields)) = (denials.remove(&name::normalize_name(&user.name)), &mut user.fields) {
             fields.insert(DENIED_AT.to_owned(), json!(apps));
         }
     }

@@ -20,8 +20,8 @@ pub(in crate::cli) use export::ExportArgs;
 pub(in crate::cli) use release::ReleaseArgs;
 
 use self::files::Configuration;
-use super::reach::RemoteNode;
-use super::{Applied, WaitArgs, made, show};
+use super::connection::RemoteNode;
+use super::{AppliedChange, WaitArgs, show, submit};
 use crate::cli::{Failure, confirm};
 
 /// The arguments of `symbolon apply`.
@@ -69,10 +69,10 @@ impl ApplyArgs {
             show::line(&report::plan(&configuration.name, &plan))?;
         }
         report::warnings(&plan).for_each(|warning| eprintln!("symbolon: warning: {warning}"));
-        let outcome = self.carry_out(node, &configuration, &plan, has_changes).await;
+        let outcome = self.apply_plan(node, &configuration, &plan, has_changes).await;
         if node.json {
             let steps: Vec<_> = plan.steps.iter().filter(|step| report::is_shown(step)).collect();
-            let applied = has_changes && matches!(outcome, Ok(()) | Err(Failure::Lagging(_)));
+            let applied = has_changes && matches!(outcome, Ok(()) | Err(Failure::Unreplicated(_)));
             let (name, removals) = (&configuration.name, &plan.mass_removals);
             show::json(&json!({
                 "name": name, "has_changes": has_changes, "applied": applied, "steps": steps, "mass_removals": removals
@@ -97,7 +97,7 @@ impl ApplyArgs {
         if problems.is_empty() { Ok(plan) } else { Err(Failure::Usage(problems.join("\n"))) }
     }
 
-    async fn carry_out(
+    async fn apply_plan(
         &self,
         node: &RemoteNode,
         configuration: &Configuration,
@@ -107,7 +107,7 @@ impl ApplyArgs {
         let stop = report::mass_removal(plan).filter(|_| !self.allow_mass_removal);
         if self.plan {
             stop.iter().for_each(|stop| eprintln!("symbolon: warning: {stop}"));
-            return if has_changes { Err(Failure::No) } else { Ok(()) };
+            return if has_changes { Err(Failure::Negative) } else { Ok(()) };
         }
         if let Some(stop) = stop {
             return Err(Failure::Failed(format!("{stop}; nothing was changed")));
@@ -138,7 +138,7 @@ impl ApplyArgs {
         node: &RemoteNode,
         configuration: &Configuration,
         plan: &ConfigurationPlan,
-    ) -> Result<Option<Applied>, Failure> {
+    ) -> Result<Option<AppliedChange>, Failure> {
         let writes = plan.steps.iter().filter(|step| step.action != "none");
         let steps: Vec<ApprovedStep> = writes.map(|step| approved(configuration, step)).collect();
         let runs =
@@ -149,7 +149,7 @@ impl ApplyArgs {
             let body =
                 json!(ApplyBody { name: configuration.name.clone(), options: self.options(), steps: batch.to_vec() });
             let wait = if sent + batch.len() == steps.len() { &self.wait } else { &no_wait };
-            last = Some(made(node, ("POST", &path), Some(&body), wait).await.map_err(|failure| {
+            last = Some(submit(node, ("POST", &path), Some(&body), wait).await.map_err(|failure| {
                 if sent == 0 {
                     return failure;
                 }

@@ -5,8 +5,8 @@ use symbolon_api::configuration::{ObjectName, PATH, ReleaseBody, ReleasedObjects
 use symbolon_core::state::ObjectKind;
 
 use crate::cli::Failure;
-use crate::cli::live::reach::RemoteNode;
-use crate::cli::live::{WaitArgs, applied, show};
+use crate::cli::live::connection::RemoteNode;
+use crate::cli::live::{WaitArgs, read_receipt, show};
 
 /// The arguments of `symbolon release`.
 #[derive(clap::Args)]
@@ -38,7 +38,7 @@ impl ReleaseArgs {
             }
             all.extend(released);
             if !has_more {
-                break applied(reply, &self.wait)?;
+                break read_receipt(reply, &self.wait)?;
             }
         };
         last.reply.json["released"] = json!(all);

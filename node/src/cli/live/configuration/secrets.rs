@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_server::config::decode_text;
 use zeroize::Zeroizing;
 
-use crate::cli::live::reach::TOKEN_VARIABLE;
+use crate::cli::live::connection::TOKEN_VARIABLE;
 use crate::cli::variable;
 
 /// The largest file with a secret.

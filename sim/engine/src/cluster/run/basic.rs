@@ -1,11 +1,11 @@
 //! The random draws of [`Cluster`](crate::cluster::Cluster). Users' saved seeds and plans depend on every key here.
 
-use super::disk::Pending;
+use super::disk::PendingWrite;
 use super::network::Delays;
-use super::{CRASH, DISK, Due, LINK, Run};
-use crate::chance::KeyedRng;
+use super::{CRASH, DISK, LINK, Run, ScheduledEvent};
 use crate::cluster::{DiskOf, System};
 use crate::faults::Link;
+use crate::rng::KeyedRng;
 
 impl<S: System> Run<'_, S> {
     pub(super) fn basic_delays(&self, (from, to): Link) -> Delays {
@@ -23,13 +23,13 @@ impl<S: System> Run<'_, S> {
     }
 
     /// Each write has its own latency, and writes become durable in order.
-    pub(super) fn basic_write(&mut self, node: usize, write: Pending<DiskOf<S>>) {
+    pub(super) fn basic_write(&mut self, node: usize, write: PendingWrite<DiskOf<S>>) {
         let rng = self.rng.at(DISK).at(node as u64).at(self.counts.events);
         let state = &mut self.nodes[node];
         let (writes, durable_ms) = &mut state.disk.sequence;
         writes.push_back(write);
         *durable_ms = (self.at_ms + rng.between(1, self.plan.conditions.commit.ms())).max(*durable_ms);
-        self.agenda.insert(*durable_ms, Due::Commit { node, incarnation: state.incarnation, number: 0 });
+        self.agenda.insert(*durable_ms, ScheduledEvent::Commit { node, incarnation: state.incarnation, number: 0 });
     }
 
     /// Moves the pending writes to the queue that a crash acts on, and returns the draw for that crash.

@@ -2,17 +2,17 @@
 
 use std::collections::VecDeque;
 
-use super::{CRASH, DISK, Due, Input, Origin, Run};
+use super::{CRASH, DISK, Input, Origin, Run, ScheduledEvent};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{DiskOf, Event, Machine, System};
 use crate::faults::{CommitOutcome, Store, WriteQueue};
-use crate::history::{Place, WriteOutcome};
+use crate::history::{Index, WriteOutcome};
 
 pub(super) struct Disk<D> {
     pub store: Store<Option<D>>,
-    pub queue: WriteQueue<Pending<D>>,
+    pub queue: WriteQueue<PendingWrite<D>>,
     /// In place of `queue` under [`Rules::Basic`]: the pending writes, and the time at which the last one is durable.
-    pub sequence: (VecDeque<Pending<D>>, u64),
+    pub sequence: (VecDeque<PendingWrite<D>>, u64),
     /// The index of the latest step that makes writes fail, and the true time until which they do.
     pub failing: (usize, u64),
     /// The longest delay of each active slow-disk fault.
@@ -24,11 +24,11 @@ pub(super) struct Disk<D> {
 }
 
 /// A write that is not durable yet.
-pub(super) struct Pending<D> {
+pub(super) struct PendingWrite<D> {
     data: D,
     origin: Origin,
     /// The index among the recorded writes.
-    recorded: Option<Place>,
+    recorded: Option<Index>,
 }
 
 impl<D> Default for Disk<D> {
@@ -57,7 +57,7 @@ impl<S: System> Run<'_, S> {
         self.cover_write(node);
         let recorded = self.log.as_mut().map(|log| log.writing(node, S::Machine::describe_write(&data)));
         let origin = Origin { cause: self.log.as_ref().and_then(|log| log.current), ..Origin::default() };
-        let write = Pending { data, origin, recorded };
+        let write = PendingWrite { data, origin, recorded };
         if self.world.rules == Rules::Basic {
             return self.basic_write(node, write);
         }
@@ -76,7 +76,7 @@ impl<S: System> Run<'_, S> {
         let latency_ms = rng.between(1, self.plan.conditions.commit.ms()) + slow_ms;
         if let Some(commit) = state.disk.queue.begin_commit(rng, (latency_ms, latency_ms)) {
             state.disk.commit = commit.number;
-            let due = Due::Commit { node, incarnation: state.incarnation, number: commit.number };
+            let due = ScheduledEvent::Commit { node, incarnation: state.incarnation, number: commit.number };
             self.agenda.insert(self.at_ms + commit.duration_ms, due);
         }
     }
@@ -88,7 +88,7 @@ impl<S: System> Run<'_, S> {
         state.disk.delays_ms.clear();
         if !state.disk.queue.is_idle() {
             // The queue ignores the later of the two events for this commit.
-            let due = Due::Commit { node, incarnation: state.incarnation, number: state.disk.commit };
+            let due = ScheduledEvent::Commit { node, incarnation: state.incarnation, number: state.disk.commit };
             self.agenda.insert(self.at_ms + self.plan.conditions.commit.ms().max(1), due);
         }
     }
@@ -120,7 +120,7 @@ impl<S: System> Run<'_, S> {
         self.deliver(node, inputs);
     }
 
-    fn store(&mut self, node: usize, write: Pending<DiskOf<S>>) {
+    fn store(&mut self, node: usize, write: PendingWrite<DiskOf<S>>) {
         self.apply(node, write.data);
         self.end_write(write.recorded, WriteOutcome::Durable);
     }
@@ -152,7 +152,7 @@ impl<S: System> Run<'_, S> {
         crash.lost.into_iter().for_each(|write| self.end_write(write.recorded, WriteOutcome::Lost));
     }
 
-    fn end_write(&mut self, recorded: Option<Place>, outcome: WriteOutcome) {
+    fn end_write(&mut self, recorded: Option<Index>, outcome: WriteOutcome) {
         if let Some((log, write)) = self.log.as_mut().zip(recorded) {
             log.write_ended(write, outcome);
         }

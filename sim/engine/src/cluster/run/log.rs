@@ -9,21 +9,24 @@ use serde_json::Value;
 use super::Origin;
 use crate::cluster::{Event, Machine};
 use crate::faults::Link;
-use crate::history::{Cargo, Carried, Details, Entry, Fields, Kind, MOST, Place, Scribe, Weight, WriteOutcome};
+use crate::history::{
+    Details, Entry, Fields, HistoryEvent, HistoryWriter, Index, MAX_ENTRIES, MessagePurpose, MessageSummary,
+    Severity, WriteOutcome,
+};
 
 /// The maximum length of a value in a sentence, in characters.
 const MAX_VALUE: usize = 60;
 
 pub(in crate::cluster) struct Log {
-    pub scribe: Scribe,
+    pub scribe: HistoryWriter,
     pub details: Details,
     /// The events that machines handled, except those without consequences.
-    pub handled: Vec<Handled>,
+    pub handled: Vec<HandledEvent>,
     /// The index of the event that is being handled. `None` once the list is full.
     pub current: Option<usize>,
     pub outages: Vec<Outage>,
     /// The history entry of each step that was performed, by its index in the plan.
-    pub steps: BTreeMap<usize, Place>,
+    pub steps: BTreeMap<usize, Index>,
     /// The latest fields of each node. They are kept while the node is down.
     pub fields: Vec<Fields>,
     /// The number of timers that each node has set and not yet handled.
@@ -33,19 +36,19 @@ pub(in crate::cluster) struct Log {
 }
 
 /// An event that a machine handled.
-pub(in crate::cluster) struct Handled {
+pub(in crate::cluster) struct HandledEvent {
     pub node: usize,
     pub at_ms: u64,
     /// The number of history entries before the event.
-    pub position: Place,
+    pub position: Index,
     /// The event that sent the message or requested the write.
     pub cause: Option<usize>,
-    pub message: Option<Place>,
+    pub message: Option<Index>,
     /// The event, as in "receives Vote from n2".
     pub event: String,
     /// The fields that changed, with the entry that lists them.
-    pub changes: Option<(String, Place)>,
-    pub sent: Vec<Place>,
+    pub changes: Option<(String, Index)>,
+    pub sent: Vec<Index>,
     /// Writes and responses, as in "writes term 2".
     pub effects: Vec<String>,
     pub has_responded: bool,
@@ -59,7 +62,7 @@ pub(in crate::cluster) struct Outage {
     /// The number of handled events before the crash.
     pub handled: usize,
     /// The entries about the crash, lost writes, the restart and the state after it.
-    pub entries: Vec<Place>,
+    pub entries: Vec<Index>,
     is_over: bool,
 }
 
@@ -67,32 +70,32 @@ impl Log {
     pub(super) fn new(nodes: Vec<String>) -> Log {
         let (details, handled, current, outages, steps, occasion) = Default::default();
         let (fields, timers) = (vec![Fields::new(); nodes.len()], vec![0; nodes.len()]);
-        Log { scribe: Scribe::new(nodes), details, handled, current, outages, steps, fields, timers, occasion }
+        Log { scribe: HistoryWriter::new(nodes), details, handled, current, outages, steps, fields, timers, occasion }
     }
 
     pub(super) fn started<M: Machine>(&mut self, node: usize, machine: &M, is_replaced: bool) {
         let (changes, _) = self.observe(node, machine);
-        self.outage_entry(node, Kind::Up { kept: !is_replaced });
+        self.outage_entry(node, HistoryEvent::Up { kept: !is_replaced });
         if let Some(changes) = changes.filter(|_| self.outage(node).is_some()) {
             let what = format!("the restart changed {changes}");
-            self.outage_entry(node, Kind::Noted { what, weight: Weight::News });
+            self.outage_entry(node, HistoryEvent::Noted { what, weight: Severity::News });
         }
         self.outage(node).into_iter().for_each(|outage| outage.is_over = true);
     }
 
     pub(super) fn crashed(&mut self, node: usize, step: usize) {
-        self.scribe.holds(node, None);
+        self.scribe.set_state(node, None);
         self.timers[node] = 0;
         self.details.set_state(node, self.scribe.moment(), Fields::new());
         // The writes that have just failed, if the process exits because of them.
-        let is_failed_write = |(_, entry): &(Place, &Entry)| {
-            let is_alarm = matches!(entry.kind, Kind::Noted { weight: Weight::Alarm, .. });
+        let is_failed_write = |(_, entry): &(Index, &Entry)| {
+            let is_alarm = matches!(entry.kind, HistoryEvent::Noted { weight: Severity::Alarm, .. });
             is_alarm && entry.node == Some(node) && entry.at_ms == self.scribe.now_ms
         };
         let recent = self.scribe.history.entries.iter().enumerate().rev();
         let entries = recent.take_while(is_failed_write).map(|(place, _)| place).collect();
         self.outages.push(Outage { node, step, handled: self.handled.len(), entries, is_over: false });
-        self.outage_entry(node, Kind::Down);
+        self.outage_entry(node, HistoryEvent::Down);
     }
 
     /// The outage that the node is in.
@@ -100,7 +103,7 @@ impl Log {
         self.outages.iter_mut().rfind(|outage| outage.node == node).filter(|outage| !outage.is_over)
     }
 
-    fn outage_entry(&mut self, node: usize, kind: Kind) {
+    fn outage_entry(&mut self, node: usize, kind: HistoryEvent) {
         let entry = self.scribe.entry(Some(node), kind, Vec::new());
         self.outage(node).into_iter().for_each(|outage| outage.entries.push(entry));
     }
@@ -126,10 +129,11 @@ impl Log {
         if self.outages.last().is_none_or(|outage| outage.handled < self.handled.len()) {
             self.handled.pop_if(|last| last.changes.is_none() && last.sent.is_empty() && last.effects.is_empty());
         }
-        self.current = (self.handled.len() < MOST).then_some(self.handled.len());
+        self.current = (self.handled.len() < MAX_ENTRIES).then_some(self.handled.len());
         let (at_ms, position, Origin { cause, message, .. }) = (self.scribe.now_ms, history.entries.len(), origin);
         let (changes, sent, effects, has_responded) = Default::default();
-        let handled = Handled { node, at_ms, position, cause, message, event, changes, sent, effects, has_responded };
+        let handled =
+            HandledEvent { node, at_ms, position, cause, message, event, changes, sent, effects, has_responded };
         self.handled.extend(self.current.map(|_| handled));
     }
 
@@ -138,20 +142,21 @@ impl Log {
         let (Some(changes), has_new_state) = self.observe(node, machine) else { return };
         let what = format!("{changes}, {}", self.occasion.0);
         let kind = match self.occasion.1 {
-            Some(from) if has_new_state => Kind::Merged { from, what, full: false, way: 0 },
-            Some(from) => {
-                Kind::Noted { what: format!("{what} from {}", self.scribe.history.node(from)), weight: Weight::News }
-            }
-            None => Kind::Noted { what, weight: Weight::News },
+            Some(from) if has_new_state => HistoryEvent::Merged { from, what, full: false, way: 0 },
+            Some(from) => HistoryEvent::Noted {
+                what: format!("{what} from {}", self.scribe.history.node(from)),
+                weight: Severity::News,
+            },
+            None => HistoryEvent::Noted { what, weight: Severity::News },
         };
         let entry = self.scribe.entry(Some(node), kind, Vec::new());
-        self.present().into_iter().for_each(|handled| handled.changes = Some((changes.clone(), entry)));
+        self.current_event().into_iter().for_each(|handled| handled.changes = Some((changes.clone(), entry)));
     }
 
     /// Records a machine's state. Returns the changes to its fields, and whether its replicated state changed.
     fn observe<M: Machine>(&mut self, node: usize, machine: &M) -> (Option<String>, bool) {
         let state = blake3::hash(format!("{:?}", machine.state()).as_bytes());
-        let has_new_state = self.scribe.holds(node, Some(*state.as_bytes()));
+        let has_new_state = self.scribe.set_state(node, Some(*state.as_bytes()));
         let fields = machine.inspect();
         let changes = changes(&self.fields[node], &fields);
         self.details.set_state(node, self.scribe.moment(), fields.clone());
@@ -159,25 +164,25 @@ impl Log {
         (changes, has_new_state)
     }
 
-    fn present(&mut self) -> Option<&mut Handled> {
+    fn current_event(&mut self) -> Option<&mut HandledEvent> {
         self.handled.get_mut(self.current?)
     }
 
-    pub(super) fn sent(&mut self, link: Link, what: String, is_heartbeat: bool) -> Place {
-        let cargo = if is_heartbeat { Cargo::Beat } else { Cargo::Changes };
-        let message = self.scribe.sent(link, Carried { what, cargo, items: Vec::new() }, None);
-        self.present().into_iter().for_each(|handled| handled.sent.push(message));
+    pub(super) fn sent(&mut self, link: Link, what: String, is_heartbeat: bool) -> Index {
+        let cargo = if is_heartbeat { MessagePurpose::Beat } else { MessagePurpose::Changes };
+        let message = self.scribe.sent(link, MessageSummary { what, cargo, items: Vec::new() }, None);
+        self.current_event().into_iter().for_each(|handled| handled.sent.push(message));
         message
     }
 
-    pub(super) fn writing(&mut self, node: usize, description: Option<String>) -> Place {
+    pub(super) fn writing(&mut self, node: usize, description: Option<String>) -> Index {
         let effect = format!("writes {}", description.as_deref().unwrap_or("to its disk"));
-        self.present().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
+        self.current_event().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
         let what = description.unwrap_or_else(|| format!("the state {}", self.occasion.0));
         self.details.begin_write(node, self.scribe.moment(), what)
     }
 
-    pub(super) fn write_ended(&mut self, index: Place, outcome: WriteOutcome) {
+    pub(super) fn write_ended(&mut self, index: Index, outcome: WriteOutcome) {
         self.details.end_write(index, self.scribe.moment(), outcome);
         let Some(write) = self.details.writes.get(index) else { return };
         let what = match outcome {
@@ -186,18 +191,18 @@ impl Log {
             WriteOutcome::Torn => format!("write torn by the crash: {}", write.what),
             WriteOutcome::Failed => format!("write failed: {}", write.what),
         };
-        self.outage_entry(write.node, Kind::Noted { what, weight: Weight::Alarm });
+        self.outage_entry(write.node, HistoryEvent::Noted { what, weight: Severity::Alarm });
     }
 
-    pub(super) fn called(&mut self, node: usize, call: &(impl Serialize + Debug)) -> Place {
+    pub(super) fn called(&mut self, node: usize, call: &(impl Serialize + Debug)) -> Index {
         let input = serde_json::to_value(call).unwrap_or_else(|_| Value::String(format!("{call:?}")));
         self.details.begin_operation(node, self.scribe.moment(), input)
     }
 
-    pub(super) fn responded(&mut self, operation: Place, call: &impl Debug, answer: &impl Debug, output: Value) {
+    pub(super) fn responded(&mut self, operation: Index, call: &impl Debug, answer: &impl Debug, output: Value) {
         self.details.end_operation(operation, self.scribe.moment(), output);
         let effect = format!("answers {call:?} with {}", shortened(&format!("{answer:?}"), MAX_VALUE));
-        if let Some(handled) = self.present() {
+        if let Some(handled) = self.current_event() {
             handled.effects.push(effect);
             handled.has_responded = true;
         }

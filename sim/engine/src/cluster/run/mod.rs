@@ -13,15 +13,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{Arguments, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-pub(super) use log::{Handled, Log, Outage, shortened};
+pub(super) use log::{HandledEvent, Log, Outage, shortened};
 
 use super::simulation::Rules;
 use super::{CallOf, Check, Event, Machine, Request, Schedule, Simulation, System, Trigger};
-use crate::agenda::Agenda;
-use crate::chance::KeyedRng;
+use crate::event_queue::EventQueue;
 use crate::failure::Failure;
 use crate::faults::{Clock, Link, LinkFaults, Pause};
-use crate::history::{Kind, Place};
+use crate::history::{HistoryEvent, Index};
+use crate::rng::KeyedRng;
 use crate::search::Exploration;
 use crate::world::{Counts, Reseed, Step, Verdict};
 
@@ -42,14 +42,14 @@ pub(super) enum Record {
 }
 
 /// The results of a run.
-pub(super) struct Finished {
+pub(super) struct RunResult {
     pub verdict: Verdict,
     pub log: Option<Log>,
     pub exploration: Option<Exploration>,
 }
 
 /// A future event. `incarnation` keeps the events of a crashed process from reaching its successor.
-enum Due<M: Machine> {
+enum ScheduledEvent<M: Machine> {
     Step(usize),
     Start(usize),
     Timer { node: usize, incarnation: u32 },
@@ -71,7 +71,7 @@ struct Origin {
     /// The handled event that caused it, as an index into [`Log::handled`].
     cause: Option<usize>,
     /// The message in the history.
-    message: Option<Place>,
+    message: Option<Index>,
     /// A hash of the kind of message, for coverage.
     kind: u64,
 }
@@ -106,11 +106,11 @@ impl<M: Machine> Node<M> {
 }
 
 /// A request that has no response yet.
-struct Open<C> {
+struct PendingCall<C> {
     request: Request<C>,
     is_probe: bool,
     /// The request's entry in the history, and its index among the operations.
-    recorded: Option<(Place, Place)>,
+    recorded: Option<(Index, Index)>,
 }
 
 struct Run<'a, S: System> {
@@ -123,12 +123,12 @@ struct Run<'a, S: System> {
     /// The machine of each node that is up.
     machines: Vec<Option<S::Machine>>,
     nodes: Vec<Node<S::Machine>>,
-    agenda: Agenda<Due<S::Machine>>,
+    agenda: EventQueue<ScheduledEvent<S::Machine>>,
     cut: LinkFaults,
     sent: u64,
     /// The number of messages on each link in the present millisecond.
     burst: BTreeMap<Link, u64>,
-    open: BTreeMap<u64, Open<CallOf<S>>>,
+    open: BTreeMap<u64, PendingCall<CallOf<S>>>,
     has_successful_probe: bool,
     /// The longest time that a probe has waited for its response.
     slowest_probe_ms: u64,
@@ -151,7 +151,7 @@ pub(super) fn run<S: System>(
     plan: &Schedule<CallOf<S>>,
     record: Record,
     reseed: Option<Reseed>,
-) -> Finished {
+) -> RunResult {
     let mut run = Run::new(world, plan, record, reseed);
     let played = catch_unwind(AssertUnwindSafe(|| run.play()));
     let converged_ms = played.unwrap_or_else(|panic| {
@@ -159,7 +159,7 @@ pub(super) fn run<S: System>(
         None
     });
     if let Some(Failure { check, node, what, .. }) = run.failure.clone() {
-        run.note(node, || Kind::Failed { check, what });
+        run.note(node, || HistoryEvent::Failed { check, what });
     }
     let verdict = Verdict {
         trace: *run.trace.finalize().as_bytes(),
@@ -170,7 +170,7 @@ pub(super) fn run<S: System>(
         steps: run.steps.unwrap_or_default(),
         failure: run.failure,
     };
-    Finished { verdict, log: run.log, exploration: run.coverage.map(|coverage| coverage.exploration) }
+    RunResult { verdict, log: run.log, exploration: run.coverage.map(|coverage| coverage.exploration) }
 }
 
 fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
@@ -203,7 +203,7 @@ impl<'a, S: System> Run<'a, S> {
             is_healed: false,
             machines: plan.nodes.iter().map(|_| None).collect(),
             nodes: plan.nodes.iter().map(node).collect(),
-            agenda: Agenda::default(),
+            agenda: EventQueue::default(),
             cut: LinkFaults::default(),
             sent: 0,
             burst: BTreeMap::new(),
@@ -224,9 +224,9 @@ impl<'a, S: System> Run<'a, S> {
 
     /// Plays the plan to its end. Returns the time that the nodes took to converge after the last fault, if they did.
     fn play(&mut self) -> Option<u64> {
-        (0..self.nodes.len()).for_each(|node| self.agenda.insert(0, Due::Start(node)));
+        (0..self.nodes.len()).for_each(|node| self.agenda.insert(0, ScheduledEvent::Start(node)));
         for (index, step) in self.plan.steps.iter().enumerate() {
-            self.agenda.insert(step.at.ms(), Due::Step(index));
+            self.agenda.insert(step.at.ms(), ScheduledEvent::Step(index));
         }
         self.run_until(self.plan.heal_ms())?;
         self.heal();
@@ -268,19 +268,19 @@ impl<'a, S: System> Run<'a, S> {
         }
     }
 
-    fn dispatch(&mut self, due: Due<S::Machine>) {
+    fn dispatch(&mut self, due: ScheduledEvent<S::Machine>) {
         match due {
-            Due::Step(index) => self.perform(index),
-            Due::Start(node) if self.at_ms >= self.nodes[node].down_until_ms => self.start(node),
-            Due::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
+            ScheduledEvent::Step(index) => self.perform(index),
+            ScheduledEvent::Start(node) if self.at_ms >= self.nodes[node].down_until_ms => self.start(node),
+            ScheduledEvent::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
                 self.deliver(node, [Input { event: Some(Event::Tick), origin: Origin::default() }]);
             }
-            Due::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
+            ScheduledEvent::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
                 self.finish_commit(node, number);
             }
-            Due::Start(_) | Due::Timer { .. } | Due::Commit { .. } => {}
-            Due::Arrival { to, input } => self.arrive(to, input),
-            Due::FaultEnd(end) => self.end_fault(end),
+            ScheduledEvent::Start(_) | ScheduledEvent::Timer { .. } | ScheduledEvent::Commit { .. } => {}
+            ScheduledEvent::Arrival { to, input } => self.arrive(to, input),
+            ScheduledEvent::FaultEnd(end) => self.end_fault(end),
         }
     }
 
@@ -302,7 +302,7 @@ impl<'a, S: System> Run<'a, S> {
     }
 
     /// Adds an entry to the history, if there is one.
-    fn note(&mut self, node: Option<usize>, kind: impl FnOnce() -> Kind) -> Option<Place> {
+    fn note(&mut self, node: Option<usize>, kind: impl FnOnce() -> HistoryEvent) -> Option<Index> {
         Some(self.log.as_mut()?.scribe.entry(node, kind(), Vec::new()))
     }
 

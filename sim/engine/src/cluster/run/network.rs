@@ -1,10 +1,10 @@
 //! The network: messages are delayed, lost, duplicated, and dropped at cut links.
 
-use super::{Due, Input, LINK, Log, Origin, Run};
+use super::{Input, LINK, Log, Origin, Run, ScheduledEvent};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{Event, Machine, System};
 use crate::faults::{Link, MessageRates};
-use crate::history::Loss;
+use crate::history::LossReason;
 
 /// The delays of a message and of its duplicate.
 pub(super) struct Delays {
@@ -31,15 +31,15 @@ impl<S: System> Run<'_, S> {
             Rules::Basic => self.basic_delays((from, to)),
             Rules::Full => self.delays((from, to)),
         };
-        let Some(first_ms) = delays.first_ms else { return self.lose(origin, Loss::Weather) };
+        let Some(first_ms) = delays.first_ms else { return self.lose(origin, LossReason::Weather) };
         if let Some(duplicate_ms) = delays.duplicate_ms {
-            let copy = self.log.as_mut().zip(origin.message).map(|(log, first)| log.scribe.again(first, to));
+            let copy = self.log.as_mut().zip(origin.message).map(|(log, first)| log.scribe.duplicate(first, to));
             let event = Some(Event::Message { from, message: message.clone() });
             let input = Input { event, origin: Origin { message: copy, ..origin } };
-            self.agenda.insert(self.at_ms + duplicate_ms, Due::Arrival { to, input });
+            self.agenda.insert(self.at_ms + duplicate_ms, ScheduledEvent::Arrival { to, input });
         }
         let input = Input { event: Some(Event::Message { from, message }), origin };
-        self.agenda.insert(self.at_ms + first_ms, Due::Arrival { to, input });
+        self.agenda.insert(self.at_ms + first_ms, ScheduledEvent::Arrival { to, input });
     }
 
     /// Draws the delays of a message from its link, its time, and its position among the link's messages at that time.
@@ -64,10 +64,10 @@ impl<S: System> Run<'_, S> {
 
     pub(super) fn arrive(&mut self, to: usize, input: Input<S::Machine>) {
         if matches!(input.event, Some(Event::Message { from, .. }) if self.cut.has((from, to))) {
-            return self.lose(input.origin, Loss::Cut);
+            return self.lose(input.origin, LossReason::Cut);
         }
         if self.machines[to].is_none() {
-            return self.lose(input.origin, Loss::Down);
+            return self.lose(input.origin, LossReason::Down);
         }
         self.counts.delivered += 1;
         if let Some((Log { scribe, .. }, message)) = self.log.as_mut().zip(input.origin.message) {
@@ -76,7 +76,7 @@ impl<S: System> Run<'_, S> {
         self.deliver(to, [input]);
     }
 
-    fn lose(&mut self, origin: Origin, loss: Loss) {
+    fn lose(&mut self, origin: Origin, loss: LossReason) {
         if let Some((log, message)) = self.log.as_mut().zip(origin.message) {
             log.scribe.lost(message, loss);
         }

@@ -2,10 +2,10 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::{BOOT, Due, Input, Open, Origin, Run, panic_message};
+use super::{BOOT, Input, Origin, PendingCall, Run, ScheduledEvent, panic_message};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Trigger};
-use crate::history::{Kind, Place};
+use crate::history::{HistoryEvent, Index};
 
 /// A node that handles more events than this within one millisecond is in an endless loop.
 const MAX_EVENTS_AT_ONCE: u64 = 10_000;
@@ -51,11 +51,11 @@ impl<S: System> Run<'_, S> {
         if self.world.rules == Rules::Full {
             state.down_until_ms = state.down_until_ms.max(end_ms);
         }
-        self.agenda.insert(end_ms, Due::Start(node));
+        self.agenda.insert(end_ms, ScheduledEvent::Start(node));
     }
 
     /// Sends a client's request, whose entry in the history is `entry`. A node that is down refuses the connection.
-    pub(super) fn call(&mut self, node: usize, call: CallOf<S>, entry: Option<Place>, is_probe: bool) {
+    pub(super) fn call(&mut self, node: usize, call: CallOf<S>, entry: Option<Index>, is_probe: bool) {
         self.counts.calls += 1;
         if self.machines[node].is_none() {
             return;
@@ -64,7 +64,7 @@ impl<S: System> Run<'_, S> {
         let request = Request { number, node, at_ms: self.at_ms, call: call.clone() };
         self.check.on_request(&request);
         let recorded = entry.zip(self.log.as_mut().map(|log| log.called(node, &call)));
-        self.open.insert(number, Open { request, is_probe, recorded });
+        self.open.insert(number, PendingCall { request, is_probe, recorded });
         self.deliver(node, [Input { event: Some(Event::Call { number, call }), origin: Origin::default() }]);
     }
 
@@ -80,7 +80,7 @@ impl<S: System> Run<'_, S> {
     /// Continues a paused process with the inputs that have queued up.
     pub(super) fn resume(&mut self, node: usize, queued: Vec<Input<S::Machine>>) {
         self.backlog += queued.len() as u64;
-        self.note(Some(node), || Kind::Resumed);
+        self.note(Some(node), || HistoryEvent::Resumed);
         self.deliver(node, queued);
     }
 
@@ -118,7 +118,7 @@ impl<S: System> Run<'_, S> {
             log.handled(node, machine);
         }
         let crash = state.armed.iter().position(|(trigger, ..)| is_triggered(*trigger, is_written, &effects));
-        effects.into_iter().for_each(|effect| self.carry_out(node, effect));
+        effects.into_iter().for_each(|effect| self.apply_effect(node, effect));
         self.cover(node, (kind, origin.kind));
         self.check_invariants(node);
         if let Some(index) = crash.filter(|_| self.failure.is_none()) {
@@ -145,13 +145,13 @@ impl<S: System> Run<'_, S> {
         }
     }
 
-    fn carry_out(&mut self, node: usize, effect: Effect<S::Machine>) {
+    fn apply_effect(&mut self, node: usize, effect: Effect<S::Machine>) {
         match effect {
             Effect::Send { to, message } => self.send((node, to), message),
             Effect::Wake { at_ms } => {
                 self.log.iter_mut().for_each(|log| log.timers[node] += 1);
                 let incarnation = self.nodes[node].incarnation;
-                self.agenda.insert(self.timer_ms(node, at_ms), Due::Timer { node, incarnation });
+                self.agenda.insert(self.timer_ms(node, at_ms), ScheduledEvent::Timer { node, incarnation });
             }
             Effect::Write(data) => self.write(node, data),
             Effect::Answer { number, answer } => self.answer(node, number, &answer),
@@ -173,11 +173,11 @@ impl<S: System> Run<'_, S> {
     fn answer(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {
         self.trace(node, format_args!("answers {answer:?}"));
         self.cover_effect("response");
-        let Some(Open { request, is_probe, recorded }) = self.open.remove(&number) else { return };
+        let Some(PendingCall { request, is_probe, recorded }) = self.open.remove(&number) else { return };
         if let Some((log, (entry, operation))) = self.log.as_mut().zip(recorded) {
             let what = format!("{:?}: {answer:?}", request.call);
             log.responded(operation, &request.call, answer, S::Machine::export_answer(answer));
-            log.scribe.entry(Some(node), Kind::Answer { what, step: Some(entry) }, Vec::new());
+            log.scribe.entry(Some(node), HistoryEvent::Answer { what, step: Some(entry) }, Vec::new());
         }
         if is_probe {
             self.nodes[request.node].has_answered_probe = true;

@@ -3,7 +3,7 @@
 use super::{PROBE, Run};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{Machine, System};
-use crate::history::{Kind, Weight};
+use crate::history::{HistoryEvent, Severity};
 
 /// The time between two checks whether the nodes agree.
 const POLL_MS: u64 = 50;
@@ -24,7 +24,7 @@ impl<S: System> Run<'_, S> {
         let (liveness, healed_ms) = (self.world.liveness, self.at_ms);
         let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()? - healed_ms) } else { None };
         if let Some(after_ms) = idle_ms {
-            self.note(None, || Kind::Converged { after_ms });
+            self.note(None, || HistoryEvent::Converged { after_ms });
         }
         self.await_responses()?;
         self.await_final_state(liveness.stable_for.ms(), idle_ms)
@@ -83,8 +83,11 @@ impl<S: System> Run<'_, S> {
                 continue;
             }
             let Some(call) = self.world.system.probe(self.rng_at(PROBE, node)) else { return false };
-            let entry =
-                self.note(Some(node), || Kind::Step { title: format!("{call:?}"), fault: false, asked: true });
+            let entry = self.note(Some(node), || HistoryEvent::Step {
+                title: format!("{call:?}"),
+                fault: false,
+                asked: true,
+            });
             self.call(node, call, entry, true);
         }
         true
@@ -115,8 +118,10 @@ impl<S: System> Run<'_, S> {
             let agreed_ms = if stable_ms == 0 { self.at_ms } else { since_ms };
             let after_ms = converged_ms.unwrap_or(agreed_ms - self.plan.heal_ms());
             self.note(None, || match converged_ms {
-                Some(_) => Kind::Noted { what: "the nodes agree on the final state".into(), weight: Weight::News },
-                None => Kind::Converged { after_ms },
+                Some(_) => {
+                    HistoryEvent::Noted { what: "the nodes agree on the final state".into(), weight: Severity::News }
+                }
+                None => HistoryEvent::Converged { after_ms },
             });
             if rejected.is_none() {
                 self.report_unanswered()?;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{Due, Run};
+use super::{Run, ScheduledEvent};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{Action, CallOf, System};
 use crate::faults::{self, Clock, Link};
-use crate::history::{Kind, Place, Weight};
+use crate::history::{HistoryEvent, Index, Severity};
 use crate::report::skipped;
 use crate::span::Span;
 
@@ -30,7 +30,7 @@ impl<S: System> Run<'_, S> {
             return;
         }
         self.counts.faults += u64::from(fault);
-        let entry = self.note(node, || Kind::Step { title: step.action.to_string(), fault, asked });
+        let entry = self.note(node, || HistoryEvent::Step { title: step.action.to_string(), fault, asked });
         if let Some((log, entry)) = self.log.as_mut().zip(entry) {
             log.steps.insert(index, entry);
         }
@@ -51,7 +51,7 @@ impl<S: System> Run<'_, S> {
         }
     }
 
-    fn perform_on(&mut self, node: usize, action: &Action<CallOf<S>>, index: usize, entry: Option<Place>) {
+    fn perform_on(&mut self, node: usize, action: &Action<CallOf<S>>, index: usize, entry: Option<Index>) {
         let (at_ms, state) = (self.at_ms, &mut self.nodes[node]);
         match action {
             Action::Call(call) => self.call(node, call.clone(), entry, false),
@@ -62,7 +62,7 @@ impl<S: System> Run<'_, S> {
                 let (was_paused, number) = (state.pause.is_paused(), state.pause.begin());
                 self.end_after(*lasts, FaultEnd::Pause { node, number });
                 if !was_paused {
-                    self.note(Some(node), || Kind::Paused);
+                    self.note(Some(node), || HistoryEvent::Paused);
                 }
             }
             Action::Isolate(lasts) => {
@@ -75,7 +75,7 @@ impl<S: System> Run<'_, S> {
                 let offset_ms = if self.world.rules == Rules::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
                 let ppm = state.drift_ppm;
                 self.set_clock(node, offset_ms, ppm);
-                self.note(Some(node), || Kind::Clock { offset_ms, jumped: true });
+                self.note(Some(node), || HistoryEvent::Clock { offset_ms, jumped: true });
             }
             Action::Drift(ppm) => self.set_clock(node, self.offset_ms(node), *ppm),
             Action::FreezeClock(lasts) => {
@@ -103,10 +103,10 @@ impl<S: System> Run<'_, S> {
         }
     }
 
-    fn skip(&mut self, node: usize, action: &Action<CallOf<S>>, entry: Option<Place>, reason: &str) {
+    fn skip(&mut self, node: usize, action: &Action<CallOf<S>>, entry: Option<Index>, reason: &str) {
         if let Some(step) = entry {
             let why = format!("{}{reason}", skipped::PREFIX);
-            self.note(Some(node), || Kind::Vain { what: action.to_string(), why, step });
+            self.note(Some(node), || HistoryEvent::Vain { what: action.to_string(), why, step });
         }
     }
 
@@ -134,7 +134,7 @@ impl<S: System> Run<'_, S> {
     }
 
     fn end_after(&mut self, lasts: Span, end: FaultEnd) {
-        self.agenda.insert(self.at_ms + lasts.ms(), Due::FaultEnd(end));
+        self.agenda.insert(self.at_ms + lasts.ms(), ScheduledEvent::FaultEnd(end));
     }
 
     pub(super) fn end_fault(&mut self, end: FaultEnd) {
@@ -144,7 +144,7 @@ impl<S: System> Run<'_, S> {
         match end {
             FaultEnd::Cut { links, number } => {
                 self.cut.remove(&links);
-                self.note(None, || Kind::Mended { cut: Some(number) });
+                self.note(None, || HistoryEvent::Mended { cut: Some(number) });
             }
             FaultEnd::Pause { node, number } => {
                 if let Some(queued) = self.nodes[node].pause.end(number) {
@@ -153,9 +153,9 @@ impl<S: System> Run<'_, S> {
             }
             FaultEnd::Freeze { node } => {
                 if self.nodes[node].frozen.take_if(|(_, end_ms)| *end_ms <= self.at_ms).is_some() {
-                    self.note(Some(node), || Kind::Noted {
+                    self.note(Some(node), || HistoryEvent::Noted {
                         what: "the clock runs again".into(),
-                        weight: Weight::News,
+                        weight: Severity::News,
                     });
                 }
             }
@@ -169,12 +169,12 @@ impl<S: System> Run<'_, S> {
     /// Ends all faults: every node runs, every link and disk works, and every clock is correct.
     pub(super) fn heal(&mut self) {
         self.is_healed = true;
-        self.note(None, || Kind::Heal);
-        self.note(None, || Kind::Mended { cut: None });
+        self.note(None, || HistoryEvent::Heal);
+        self.note(None, || HistoryEvent::Mended { cut: None });
         self.cut.clear();
         for node in 0..self.nodes.len() {
             if self.nodes[node].now_ms(self.at_ms) != self.at_ms {
-                self.note(Some(node), || Kind::Clock { offset_ms: 0, jumped: false });
+                self.note(Some(node), || HistoryEvent::Clock { offset_ms: 0, jumped: false });
             }
             let state = &mut self.nodes[node];
             (state.clock, state.frozen, state.down_until_ms) = (Clock::default(), None, 0);

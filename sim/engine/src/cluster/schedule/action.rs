@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::span::{Shift, Span};
+use crate::span::{ClockShift, Span};
 
 /// A request or a fault. Unless it names nodes itself, it applies to the step's node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub enum Action<C> {
         lasts: Span,
     },
     /// The clock jumps, and is wrong by this much from now on.
-    Clock(Shift),
+    Clock(ClockShift),
     /// From now on the clock and the timers run fast by this many parts per million, or slow if it is negative.
     Drift(i64),
     /// The clock shows the same time for this long. Timers still fire.

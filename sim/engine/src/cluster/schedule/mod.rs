@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub use action::{Action, Trigger};
 pub(super) use validate::{MAX_DRIFT_PPM, MAX_NODES};
 
-use super::plan::{Deed, Script, Weather};
+use super::plan::{FaultProfile, Script, ScriptAction};
 use crate::span::Span;
 use crate::world::Plan;
 
@@ -87,12 +87,12 @@ impl<C> Scheduled<C> {
 
 impl Default for Conditions {
     fn default() -> Conditions {
-        Weather::default().into()
+        FaultProfile::default().into()
     }
 }
 
-impl From<Weather> for Conditions {
-    fn from(Weather { latency, commit, lost, twice }: Weather) -> Conditions {
+impl From<FaultProfile> for Conditions {
+    fn from(FaultProfile { latency, commit, lost, twice }: FaultProfile) -> Conditions {
         Conditions { latency, commit, lost, twice, slow: 0, slow_by: Span::of_ms(1000), torn: 0 }
     }
 }
@@ -119,10 +119,10 @@ impl<C: Clone> From<&Script<C>> for Schedule<C> {
     fn from(script: &Script<C>) -> Schedule<C> {
         let steps = script.acts.iter().map(|act| {
             let action = match &act.deed {
-                Deed::Call(call) => Action::Call(call.clone()),
-                Deed::Crash(lasts) => Action::Crash(*lasts),
-                Deed::Cut(lasts) => Action::Isolate(*lasts),
-                Deed::Clock(by) => Action::Clock(*by),
+                ScriptAction::Call(call) => Action::Call(call.clone()),
+                ScriptAction::Crash(lasts) => Action::Crash(*lasts),
+                ScriptAction::Cut(lasts) => Action::Isolate(*lasts),
+                ScriptAction::Clock(by) => Action::Clock(*by),
             };
             Scheduled::new(act.at, Some(&act.on), action)
         });

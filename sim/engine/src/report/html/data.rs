@@ -7,10 +7,13 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::events::{Sequence, sequence};
-use crate::history::{Cargo, Details, DiskWrite, Fate, History, Kind, Loss, Message, Place, WriteOutcome};
+use crate::history::{
+    DeliveryOutcome, Details, DiskWrite, History, HistoryEvent, Index, LossReason, Message, MessagePurpose,
+    WriteOutcome,
+};
 use crate::report::causes::{Causes, Tracer};
 use crate::report::story::Sentence;
-use crate::report::{skipped, timeline, words};
+use crate::report::{describe, skipped, timeline};
 
 /// Causes are traced for this many entries at the end of a history, because the cost grows faster than its length.
 const MAX_TRACED_ENTRIES: usize = 20_000;
@@ -40,7 +43,7 @@ impl Texts {
 #[derive(Serialize)]
 pub(super) struct RunData<'a> {
     /// Time, type, index and count.
-    events: Vec<(u64, u8, Place, usize)>,
+    events: Vec<(u64, u8, Index, usize)>,
     entries: Vec<EntryData<'a>>,
     messages: Vec<MessageData>,
     /// Node, description and outcome.
@@ -54,7 +57,7 @@ pub(super) struct RunData<'a> {
 }
 
 /// Event, node, and each changed field with its new value.
-type ChangeData = (Place, usize, Vec<(Text, Option<Text>)>);
+type ChangeData = (Index, usize, Vec<(Text, Option<Text>)>);
 
 /// Sender, receiver, purpose, fate, content, fate in words, and 1 for a duplicate.
 type MessageData = (usize, usize, &'static str, &'static str, Text, Text, u8);
@@ -70,7 +73,7 @@ struct EntryData<'a> {
     states: Vec<(usize, Option<usize>)>,
     /// Entries and messages.
     #[serde(skip_serializing_if = "Option::is_none")]
-    causes: Option<(Vec<Place>, Vec<Place>)>,
+    causes: Option<(Vec<Index>, Vec<Index>)>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     redundant: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,7 +101,7 @@ impl<'a> RunData<'a> {
             messages: history.messages.iter().map(|one| message(one, texts)).collect(),
             writes: details.writes.iter().map(|one| (one.node, texts.index(&one.what), outcome(one))).collect(),
             story: story.iter().map(sentence).collect(),
-            startup: timeline::beginning(history),
+            startup: timeline::startup_len(history),
             skipped: skipped::folded(history),
             omitted: history.left_out,
         }
@@ -106,25 +109,25 @@ impl<'a> RunData<'a> {
 }
 
 fn entries<'a>(history: &'a History, story: &[Sentence], texts: &mut Texts) -> Vec<EntryData<'a>> {
-    let (redundant, tracer) = (history.told_by_others(), Tracer::new(history));
+    let (redundant, tracer) = (history.redundant_entries(), Tracer::new(history));
     let mut previous: &[Option<usize>] = &[];
     let entries = history.entries.iter().enumerate().map(|(place, entry)| {
         let before = std::mem::replace(&mut previous, &entry.states);
         let states = entry.states.iter().copied().enumerate();
         let causes = match entry.kind {
-            Kind::Failed { .. } => causes_in(story),
+            HistoryEvent::Failed { .. } => causes_in(story),
             _ if place + MAX_TRACED_ENTRIES < history.entries.len() => Causes::default(),
             _ => tracer.causes(place),
         };
         let (cut, links, offset) = match &entry.kind {
-            Kind::Cut { cut, links } => (Some(*cut), Some(&links[..]), None),
-            Kind::Mended { cut } => (*cut, None, None),
-            Kind::Clock { offset_ms, .. } => (None, None, Some(*offset_ms)),
+            HistoryEvent::Cut { cut, links } => (Some(*cut), Some(&links[..]), None),
+            HistoryEvent::Mended { cut } => (*cut, None, None),
+            HistoryEvent::Clock { offset_ms, .. } => (None, None, Some(*offset_ms)),
             _ => (None, None, None),
         };
         EntryData {
-            kind: timeline::family(&entry.kind),
-            text: texts.index(&words::entry(history, entry)),
+            kind: timeline::category(&entry.kind),
+            text: texts.index(&describe::entry(history, entry)),
             node: entry.node,
             states: states.filter(|(node, state)| before.get(*node).copied().flatten() != *state).collect(),
             causes: (causes != Causes::default())
@@ -147,21 +150,21 @@ fn causes_in(story: &[Sentence]) -> Causes {
 
 fn message(message: &Message, texts: &mut Texts) -> MessageData {
     let fate = match message.fate {
-        Fate::Lost(Loss::Weather) => "lost",
-        Fate::Lost(Loss::Cut) => "cut",
-        Fate::Lost(Loss::Down) => "down",
-        Fate::Refused { .. } => "refused",
-        Fate::UnderWay => "underway",
-        Fate::Arrived { .. } => "arrived",
+        DeliveryOutcome::Lost(LossReason::Weather) => "lost",
+        DeliveryOutcome::Lost(LossReason::Cut) => "cut",
+        DeliveryOutcome::Lost(LossReason::Down) => "down",
+        DeliveryOutcome::Refused { .. } => "refused",
+        DeliveryOutcome::UnderWay => "underway",
+        DeliveryOutcome::Arrived { .. } => "arrived",
     };
     let purpose = match message.carried.cargo {
-        Cargo::Changes => "delta",
-        Cargo::Keys => "key",
-        Cargo::Question => "ask",
-        Cargo::Beat => "beat",
+        MessagePurpose::Changes => "delta",
+        MessagePurpose::Keys => "key",
+        MessagePurpose::Question => "ask",
+        MessagePurpose::Beat => "beat",
     };
     let content = texts.index(&message.carried.what);
-    let fate_text = texts.index(words::fate(message).trim_start_matches(", "));
+    let fate_text = texts.index(describe::outcome(message).trim_start_matches(", "));
     (message.from, message.to, purpose, fate, content, fate_text, message.again.into())
 }
 

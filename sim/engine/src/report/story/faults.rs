@@ -3,14 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use super::Tale;
-use crate::history::{Entry, History, Kind, Place, Weight};
+use super::StoryBuilder;
+use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
 /// The most faults that a story mentions. If there are more, it mentions the last ones.
-const MOST_FAULTS: usize = 7;
+const MAX_FAULTS: usize = 7;
 
-impl Tale<'_> {
-    pub(super) fn faults(&mut self, items: &[Place]) {
+impl StoryBuilder<'_> {
+    pub(super) fn add_faults(&mut self, items: &[Index]) {
         let history = self.history;
         let since_ms = items.iter().map(|item| history.items[*item].at_ms).min().unwrap_or(0);
         let since_ms = if items.is_empty() { 0 } else { since_ms.saturating_sub(1_000) };
@@ -18,48 +18,48 @@ impl Tale<'_> {
         nodes.extend(items.iter().map(|item| history.items[*item].author));
         let every = self.nodes.is_empty();
         let touches = |entry: &Entry| match (&entry.kind, entry.node) {
-            (Kind::Cut { links, .. }, _) => {
+            (HistoryEvent::Cut { links, .. }, _) => {
                 links.iter().any(|(from, to)| every || nodes.contains(from) || nodes.contains(to))
             }
             (_, Some(node)) => every || nodes.contains(&node),
             (_, None) => true,
         };
-        let hidden = history.told_by_others();
-        let mut places: Vec<Place> = Vec::new();
-        for (place, entry) in history.entries[..self.end].iter().enumerate() {
-            let late = entry.at_ms >= since_ms || is_standing(history, place, self.end, since_ms);
-            let begins = matches!(entry.kind, Kind::Up { .. }) && entry.at_ms == 0;
-            if late && !begins && touches(entry) && is_fault(&entry.kind) && !hidden.contains(&place) {
-                places.push(place);
+        let hidden = history.redundant_entries();
+        let mut indices: Vec<Index> = Vec::new();
+        for (index, entry) in history.entries[..self.end].iter().enumerate() {
+            let late = entry.at_ms >= since_ms || is_active_cut(history, index, self.end, since_ms);
+            let begins = matches!(entry.kind, HistoryEvent::Up { .. }) && entry.at_ms == 0;
+            if late && !begins && touches(entry) && is_fault(&entry.kind) && !hidden.contains(&index) {
+                indices.push(index);
             }
         }
-        let last = places.len().saturating_sub(MOST_FAULTS);
-        for (rank, place) in places.into_iter().skip(last).rev().enumerate() {
-            let node = history.entries[place].node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
-            self.repeat(place, 2 + rank as u32 / 3, &node);
+        let last = indices.len().saturating_sub(MAX_FAULTS);
+        for (rank, index) in indices.into_iter().skip(last).rev().enumerate() {
+            let node = history.entries[index].node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
+            self.add_entry(index, 2 + rank as u32 / 3, &node);
         }
     }
 }
 
-fn is_fault(kind: &Kind) -> bool {
+fn is_fault(kind: &HistoryEvent) -> bool {
     match kind {
-        Kind::Step { fault, .. } => *fault,
-        Kind::Up { .. } | Kind::Down | Kind::Heal | Kind::Cut { .. } => true,
-        Kind::Noted { weight, .. } => *weight == Weight::Alarm,
-        Kind::Clock { jumped, .. } => *jumped,
+        HistoryEvent::Step { fault, .. } => *fault,
+        HistoryEvent::Up { .. } | HistoryEvent::Down | HistoryEvent::Heal | HistoryEvent::Cut { .. } => true,
+        HistoryEvent::Noted { weight, .. } => *weight == Severity::Alarm,
+        HistoryEvent::Clock { jumped, .. } => *jumped,
         _ => false,
     }
 }
 
 /// Whether an entry is a cut between nodes that was still there at `since_ms`.
-fn is_standing(history: &History, place: Place, end: Place, since_ms: u64) -> bool {
-    let Kind::Cut { cut, .. } = &history.entries[place].kind else {
+fn is_active_cut(history: &History, index: Index, end: Index, since_ms: u64) -> bool {
+    let HistoryEvent::Cut { cut, .. } = &history.entries[index].kind else {
         return false;
     };
     let ends = |entry: &&Entry| match &entry.kind {
-        Kind::Mended { cut: Some(one) } => one == cut,
-        Kind::Mended { cut: None } => true,
+        HistoryEvent::Mended { cut: Some(one) } => one == cut,
+        HistoryEvent::Mended { cut: None } => true,
         _ => false,
     };
-    history.entries[place..end].iter().find(ends).is_none_or(|entry| entry.at_ms >= since_ms)
+    history.entries[index..end].iter().find(ends).is_none_or(|entry| entry.at_ms >= since_ms)
 }

@@ -3,8 +3,8 @@
 
 use std::cmp::Reverse;
 
-use super::Tale;
-use crate::history::{DiskWrite, Kind, Moment, Place, WriteOutcome};
+use super::StoryBuilder;
+use crate::history::{DiskWrite, HistoryEvent, Index, Moment, WriteOutcome};
 
 /// The most incidents that a story mentions.
 const MAX_INCIDENTS: usize = 5;
@@ -19,7 +19,7 @@ struct Incident<'a> {
     writes: Vec<&'a DiskWrite>,
 }
 
-impl Tale<'_> {
+impl StoryBuilder<'_> {
     /// Adds the incidents that are about the subjects of the failure, and then the latest ones on its nodes.
     pub(super) fn writes(&mut self, writes: &[DiskWrite]) {
         let mut incidents = incidents(writes, self.end);
@@ -51,18 +51,18 @@ impl Tale<'_> {
             Some(crash) => (self.history.entries[crash].at_ms, crash + 1),
             None => (incident.at.at_ms, incident.at.entries),
         };
-        self.tell(at, 0, &what).entries.extend(crash);
+        self.add_sentence(at, 0, &what).entries.extend(crash);
     }
 
     /// The entry of the crash that caused an incident. A world may record the writes before or after that entry.
-    fn crash(&self, incident: &Incident<'_>) -> Option<Place> {
-        let is_crash = |place: &Place| {
+    fn crash(&self, incident: &Incident<'_>) -> Option<Index> {
+        let is_crash = |place: &Index| {
             let entry = self.history.entries.get(*place);
-            entry.is_some_and(|entry| entry.kind == Kind::Down && entry.node == Some(incident.node))
+            entry.is_some_and(|entry| entry.kind == HistoryEvent::Down && entry.node == Some(incident.node))
         };
         let next = incident.at.entries;
         let earlier = (0..next).rev().take_while(|place| self.history.entries[*place].at_ms == incident.at.at_ms);
-        let is_simultaneous = |place: &Place| self.history.entries[*place].at_ms <= incident.at.at_ms;
+        let is_simultaneous = |place: &Index| self.history.entries[*place].at_ms <= incident.at.at_ms;
         Some(next).filter(is_crash).filter(is_simultaneous).or_else(|| earlier.into_iter().find(is_crash))
     }
 
@@ -84,7 +84,7 @@ impl Tale<'_> {
 }
 
 /// Groups the writes that ended before the entry `end` without becoming durable.
-fn incidents(writes: &[DiskWrite], end: Place) -> Vec<Incident<'_>> {
+fn incidents(writes: &[DiskWrite], end: Index) -> Vec<Incident<'_>> {
     let mut incidents: Vec<Incident<'_>> = Vec::new();
     for write in writes {
         let Some((at, outcome)) = write.ended else { continue };

@@ -9,10 +9,10 @@ use axum::response::Response;
 use hyper::header::{COOKIE, SET_COOKIE};
 use hyper::http::request::Parts;
 use metrics::Counter;
-use symbolon_core::apps::forward_auth::{self, Admissions, Check, CheckPath, CheckResult, Verdict};
-use symbolon_core::ask::{Actor, Context, Known, Outcome, Question};
+use symbolon_core::apps::forward_auth::{self, AdmissionCache, Check, CheckPath, CheckResult, Verdict};
 use symbolon_core::login::{AppPasswordDenial, LogIn};
 use symbolon_core::oauth::Authorize;
+use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Tick;
 
@@ -26,7 +26,7 @@ const REPEAT_MS: u64 = 3_600_000;
 /// The state that checks share.
 pub(in crate::http) struct Checks {
     /// The weak reference keeps another view from getting the same address.
-    admissions: ArcSwap<(Weak<View>, Admissions)>,
+    admissions: ArcSwap<(Weak<View>, AdmissionCache)>,
     counters: [OnceLock<Counter>; CheckResult::NAMES.len()],
     /// Limits entries by their kind, app, and user or session.
     entries: Limiter<(&'static str, String, String)>,
@@ -43,12 +43,12 @@ impl Checks {
     }
 
     /// The admissions of exactly this view.
-    fn admissions(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, Admissions)>> {
+    fn admissions(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, AdmissionCache)>> {
         let latest = self.admissions.load();
         if std::ptr::eq(latest.0.as_ptr(), Arc::as_ptr(view)) {
             return latest;
         }
-        let fresh = Arc::new((Arc::downgrade(view), Admissions::default()));
+        let fresh = Arc::new((Arc::downgrade(view), AdmissionCache::default()));
         self.admissions.store(fresh.clone());
         Guard::from_inner(fresh)
     }
@@ -65,7 +65,7 @@ pub(in crate::http) async fn check(app: &App, request: Parts) -> Response {
     let Some(path) = CheckPath::parse(request.uri.path()) else { return response::refusal(CheckResult::BadRequest) };
     let headers = || path.forwarded(request.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())));
     let outcome = {
-        let (view, known) = (app.handle.view(), Known::default());
+        let (view, known) = (app.handle.view(), WorkResults::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
         if path.checks_public_paths && forward_auth::is_public(&on, &path.app, headers()) {
             app.meters.count("symbolon_forward_auth_checks_total", [("result", response::PUBLIC)]).increment(1);

@@ -4,12 +4,12 @@ mod check;
 mod response;
 mod site;
 
-use symbolon_core::ask::WriteConcern;
+use symbolon_core::request::WriteConcern;
 use symbolon_core::state::{Client, View};
 
 pub(in crate::http) use self::check::{Checks, check, is_check};
 use crate::http::App;
-use crate::http::middleware::read::soon;
+use crate::http::middleware::read::brief_wait;
 use crate::http::middleware::routing::{Routes, get};
 use crate::recipes::Values;
 
@@ -31,6 +31,6 @@ impl App {
     /// The browser's next request after a sign-out may be checked by any node, so where sites are protected, a sign-out
     /// waits briefly for the reachable peers.
     pub(in crate::http) fn sign_out_concern(&self) -> Option<WriteConcern> {
-        self.handle.view().protects_sites().then(soon)
+        self.handle.view().protects_sites().then(brief_wait)
     }
 }

@@ -9,7 +9,7 @@ use hyper::header::{
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::apps::forward_auth::{CheckResult, RemoteUser, SiteCookie, Verdict};
 
-use crate::http::login::people::go;
+use crate::http::login::sign_in_pages::see_other;
 
 const RESULT: HeaderName = HeaderName::from_static("symbolon-result");
 const REMOTE_USER: HeaderName = HeaderName::from_static("remote-user");
@@ -24,12 +24,12 @@ pub(super) const PUBLIC: &str = "public";
 /// The response to a check with these request headers.
 pub(super) fn of_verdict(verdict: Verdict, relays_redirects: bool, request: &HeaderMap) -> Response {
     let result = verdict.result();
-    let challenged = || with(refusal(result), WWW_AUTHENTICATE, "Basic realm=\"Symbolon\", charset=\"UTF-8\"");
+    let challenged = || with_header(refusal(result), WWW_AUTHENTICATE, "Basic realm=\"Symbolon\", charset=\"UTF-8\"");
     match verdict {
         Verdict::Session(user) => with_authorization(admission(user, result), request),
-        Verdict::AppPassword(user, _) => with(admission(user, result), ENVOY_REMOVALS, "authorization"),
+        Verdict::AppPassword(user, _) => with_header(admission(user, result), ENVOY_REMOVALS, "authorization"),
         Verdict::SignIn(cookie, location) => {
-            let mut response = with(redirect(&location, [cookie]), RESULT, result.name());
+            let mut response = with_header(redirect(&location, [cookie]), RESULT, result.name());
             if !relays_redirects {
                 *response.status_mut() = StatusCode::UNAUTHORIZED;
             }
@@ -73,7 +73,7 @@ pub(super) fn app_cookies(request: &HeaderMap) -> Option<HeaderValue> {
 
 /// A redirect that sets cookies on the site.
 pub(super) fn redirect(location: &str, cookies: impl IntoIterator<Item = SiteCookie>) -> Response {
-    let mut response = with(go(location), REFERRER_POLICY, "no-referrer");
+    let mut response = with_header(see_other(location), REFERRER_POLICY, "no-referrer");
     for SiteCookie { name, value, max_age_s, is_secure } in cookies {
         let max_age = max_age_s.map(|seconds| format!("; Max-Age={seconds}")).unwrap_or_default();
         let secure = if is_secure { "; Secure" } else { "" };
@@ -94,7 +94,7 @@ pub(super) fn refusal(result: CheckResult) -> Response {
     };
     let headers = [(RESULT, result.name()), (CACHE_CONTROL, "no-store")];
     let response = (status, headers, format!("{}\n", explanation(result))).into_response();
-    if result == CheckResult::Unavailable { with(response, RETRY_AFTER, "1") } else { response }
+    if result == CheckResult::Unavailable { with_header(response, RETRY_AFTER, "1") } else { response }
 }
 
 pub(super) fn explanation(result: CheckResult) -> &'static str {
@@ -125,7 +125,7 @@ pub(super) fn explanation(result: CheckResult) -> &'static str {
     }
 }
 
-fn with(mut response: Response, name: HeaderName, value: &'static str) -> Response {
+fn with_header(mut response: Response, name: HeaderName, value: &'static str) -> Response {
     response.headers_mut().insert(name, HeaderValue::from_static(value));
     response
 }

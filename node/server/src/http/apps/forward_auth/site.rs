@@ -10,19 +10,19 @@ use symbolon_core::admin::EndSession;
 use symbolon_core::apps::forward_auth::{
     Callback, CallbackResult, CheckResult, ListSite, SignOutAtSite, SiteSignOut, start_sign_in,
 };
-use symbolon_core::ask::{Actor, Context, Known, Question};
 use symbolon_core::oauth::Form;
+use symbolon_core::request::{Actor, Context, Question, WorkResults};
 use symbolon_core::state::{Client, SiteOrigin};
 use symbolon_core::uri;
 
 use super::response::{of_verdict, redirect, refusal};
 use crate::http::App;
-use crate::http::login::people::stop;
-use crate::http::pages::Pages;
+use crate::http::login::sign_in_pages::problem_page;
+use crate::http::pages::PageContext;
 use crate::runtime::task;
 
 pub(super) async fn sign_in(State(app): State<Arc<App>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
-    let (view, known) = (app.handle.view(), Known::default());
+    let (view, known) = (app.handle.view(), WorkResults::default());
     let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
     let started = start_sign_in(&on, &query.unwrap_or_default(), &headers.iter().collect());
     started.map_or_else(refusal, |verdict| of_verdict(verdict, true, &headers))
@@ -88,7 +88,7 @@ pub(super) async fn logout(
             if !matches!(ended, Ok((Ok(()), _))) {
                 return refusal(CheckResult::Unavailable);
             }
-            app.tell_apps(session.sid);
+            app.notify_logout(session.sid);
             Some(deletion)
         }
         Ok(SiteSignOut::Confirm) => None,
@@ -102,7 +102,7 @@ fn at_issuer(app: &App, path: &str) -> String {
 }
 
 /// The page links only to sites that an app protects.
-pub(super) async fn expired(app: Pages, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn expired(app: PageContext, RawQuery(query): RawQuery) -> Response {
     let (view, text) = (app.handle.view(), &app.text.problem);
     let form = Form::parse(query.unwrap_or_default().as_bytes()).unwrap_or_default();
     let site = form.get("site").and_then(SiteOrigin::parse);
@@ -111,5 +111,5 @@ pub(super) async fn expired(app: Pages, RawQuery(query): RawQuery) -> Response {
         Some((site, client)) => text.site_expired_lead(format!("{site}/"), &client.name),
         None => text.failed_lead(app.site().at("/ui/account")),
     };
-    stop(&app, StatusCode::BAD_REQUEST, text.site_expired(), lead)
+    problem_page(&app, StatusCode::BAD_REQUEST, text.site_expired(), lead)
 }

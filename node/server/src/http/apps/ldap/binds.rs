@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn, LdapResult, Place, ResultCode};
-use symbolon_core::ask::{Actor, Context, Outcome, Question, Unavailable};
-use symbolon_core::login::{AppPasswordDenial, LogIn, client_in_trail, name_in_trail};
+use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn, LdapResult, ResultCode, TreePosition};
+use symbolon_core::login::{AppPasswordDenial, LogIn, audit_client_id, audit_user_name};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::oauth::Authorize;
+use symbolon_core::request::{Actor, Context, Outcome, Question, Unavailable};
 use tokio::sync::Semaphore;
 
 use crate::http::App;
 use crate::http::login::guesses::{GUESS_REFILL_MS, GUESSES};
 use crate::http::middleware::limit::Limiter;
 use crate::ldap::Authenticate;
-use crate::runtime::ports::Pending;
+use crate::runtime::ports::BoxFuture;
 use crate::runtime::task;
 
 /// Account passwords that are checked at one time. This leaves most of the hashing queue to browsers, and is less than
@@ -70,10 +70,10 @@ impl Question for Attempt {
 }
 
 impl Authenticate for Binds {
-    fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> Pending<Result<Binding, LdapResult>> {
+    fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> BoxFuture<Result<Binding, LdapResult>> {
         Box::pin(task::for_client(Some(caller), async move {
             let actor = Actor::Anonymous(caller.to_string());
-            match bind.guessed_name().map(|name| self.app.handle.view().meant_user(name)) {
+            match bind.guessed_name().map(|name| self.app.handle.view().resolve_login_name(name)) {
                 Some(user) => self.guess(&actor, bind, user).await,
                 None => self.check(&actor, Attempt(bind, Arc::default())).await,
             }
@@ -100,7 +100,7 @@ impl Binds {
         let (password, started) = (bind.password.clone(), self.app.clock.micros());
         let outcome = self.check(actor, Attempt(bind, was_checked.clone())).await;
         if outcome.is_ok() || !was_checked.load(Ordering::Relaxed) {
-            self.failures.give_back(&user, refill_ms);
+            self.failures.refund(&user, refill_ms);
         } else {
             self.app.blocking_pool.delay_refusal(password, started).await;
         }
@@ -137,12 +137,12 @@ impl Binds {
     fn note_failure(&self, actor: &Actor, dn: &Dn, problem: &str) {
         let view = self.app.handle.view();
         match dn {
-            Dn::InApp(id, Place::User(name)) => {
-                let app = client_in_trail(&view, id);
+            Dn::InApp(id, TreePosition::User(name)) => {
+                let app = audit_client_id(&view, id);
                 let why = format!("the LDAP bind for the app {app} failed: {problem}");
-                self.app.note_refusal(actor, LogIn::NAME, name_in_trail(&view, name), &why);
+                self.app.note_refusal(actor, LogIn::NAME, audit_user_name(&view, name), &why);
             }
-            Dn::InApp(id, _) => self.app.note_refusal(actor, ConfirmBind::NAME, client_in_trail(&view, id), problem),
+            Dn::InApp(id, _) => self.app.note_refusal(actor, ConfirmBind::NAME, audit_client_id(&view, id), problem),
             Dn::Root | Dn::Foreign => self.app.note_refusal(actor, ConfirmBind::NAME, String::new(), problem),
         }
     }

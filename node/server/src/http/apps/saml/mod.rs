@@ -10,11 +10,11 @@ use axum::extract::{ConnectInfo, State};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use symbolon_core::apps::saml::{IdentityProvider, ReadIdentityProvider};
-use symbolon_core::ask::{Actor, Refusal, Unavailable};
+use symbolon_core::request::{Actor, Refusal, Unavailable};
 use symbolon_core::state::{Activity, AppCertificates, Client, SamlCertificate, View};
 use symbolon_core::time::Wall;
 
-use crate::http::middleware::read::Named;
+use crate::http::middleware::read::PathParams;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 use crate::recipes::Values;
@@ -73,7 +73,7 @@ fn document(content_type: &'static str, body: String) -> Response {
 async fn metadata(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(id): Named,
+    PathParams(id): PathParams,
 ) -> Result<Response, ApiError> {
     Ok(document("application/samlmetadata+xml", provider(&app, peer, id).await?.metadata))
 }
@@ -81,7 +81,7 @@ async fn metadata(
 async fn certificate(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(id): Named,
+    PathParams(id): PathParams,
 ) -> Result<Response, ApiError> {
     let signing = provider(&app, peer, id).await?.certificates.into_iter().next();
     Ok(document("application/x-pem-file", signing.unwrap_or_default()))

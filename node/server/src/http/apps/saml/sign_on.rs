@@ -6,17 +6,17 @@ use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::Response;
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::apps::saml::{AcceptRequest, NameIdSource, SignOn, SignOnStep, UnsignedResponse};
-use symbolon_core::ask::{Actor, Question};
 use symbolon_core::config::MAX_SAML_REQUEST_BYTES;
 use symbolon_core::oauth::Authorization;
+use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::Client;
 use symbolon_core::uri;
 
 use crate::http::login::pending;
-use crate::http::login::people::{back, go, in_a_moment, not_now, stop};
 use crate::http::login::session::cookie_of;
-use crate::http::middleware::read::{self, FormFields, Named, Unread};
-use crate::http::pages::Pages;
+use crate::http::login::sign_in_pages::{problem_page, retry_page, return_to_app, see_other, unavailable_page};
+use crate::http::middleware::read::{self, BodyError, FormFields, PathParams};
+use crate::http::pages::PageContext;
 use crate::saml::{Binding, ParseError, parse_request};
 
 /// Leaves room for Base64, percent-encoding and the `RelayState`.
@@ -24,21 +24,21 @@ const MAX_FORM_BYTES: usize = 2 * MAX_SAML_REQUEST_BYTES;
 const SIGN_INS: &str = "symbolon_saml_sign_ins_total";
 
 /// One request from a browser for one app.
-struct Visit {
-    app: Pages,
+struct SignOnRequest {
+    app: PageContext,
     actor: Actor,
     id: String,
 }
 
 /// The HTTP-Redirect binding.
 pub(super) async fn by_redirect(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(id): Named,
+    PathParams(id): PathParams,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visit = Visit::new(app, peer, id);
+    let visit = SignOnRequest::new(app, peer, id);
     match visit.accept(query.unwrap_or_default().as_bytes(), Some(Binding::Redirect)).await {
         Ok(query) => visit.sign_on(query, &headers).await,
         Err(rejection) => *rejection,
@@ -48,32 +48,32 @@ pub(super) async fn by_redirect(
 /// The HTTP-POST binding. Browsers send no `SameSite=Lax` cookie with a form from another site, so this continues with
 /// a `GET` request.
 pub(super) async fn by_post(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(id): Named,
+    PathParams(id): PathParams,
     request: Request,
 ) -> Response {
-    let visit = Visit::new(app, peer, id);
+    let visit = SignOnRequest::new(app, peer, id);
     let form = match read::body(request.into_body(), MAX_FORM_BYTES).await {
         Ok(form) => form,
-        Err(Unread::TooLarge) => return visit.reject(ParseError::TooLarge),
+        Err(BodyError::TooLarge) => return visit.reject(ParseError::TooLarge),
         Err(_) => return visit.reject(ParseError::Encoding),
     };
     match visit.accept(&form, Some(Binding::Post)).await {
-        Ok(query) => go(&visit.app.site().at(&format!("/saml/{}/continue?{query}", uri::encode(&visit.id)))),
+        Ok(query) => see_other(&visit.app.site().at(&format!("/saml/{}/continue?{query}", uri::encode(&visit.id)))),
         Err(rejection) => *rejection,
     }
 }
 
 /// An IdP-initiated sign-in.
 pub(super) async fn unsolicited(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(id): Named,
+    PathParams(id): PathParams,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visit = Visit::new(app, peer, id);
+    let visit = SignOnRequest::new(app, peer, id);
     match visit.accept(query.unwrap_or_default().as_bytes(), None).await {
         Ok(query) => visit.sign_on(query, &headers).await,
         Err(rejection) => *rejection,
@@ -82,18 +82,18 @@ pub(super) async fn unsolicited(
 
 /// Continues after the sign-in pages, or after the HTTP-POST binding.
 pub(super) async fn resume(
-    app: Pages,
+    app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Named(id): Named,
+    PathParams(id): PathParams,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    Visit::new(app, peer, id).sign_on(query.unwrap_or_default(), &headers).await
+    SignOnRequest::new(app, peer, id).sign_on(query.unwrap_or_default(), &headers).await
 }
 
-impl Visit {
-    fn new(app: Pages, peer: SocketAddr, id: String) -> Visit {
-        Visit { app, actor: Actor::Anonymous(peer.ip().to_string()), id }
+impl SignOnRequest {
+    fn new(app: PageContext, peer: SocketAddr, id: String) -> SignOnRequest {
+        SignOnRequest { app, actor: Actor::Anonymous(peer.ip().to_string()), id }
     }
 
     /// Validates the parameters, and returns the query of the sign-in. Without a binding, there is no `AuthnRequest`.
@@ -109,7 +109,7 @@ impl Visit {
         match self.app.ask(self.actor.clone(), question, None).await {
             Ok((answer, _)) => answer.map_err(|answer| self.page(&answer).into()),
             // Reloading by itself would turn a form into a request without parameters.
-            Err(unavailable) => Err(not_now(&self.app, &unavailable.to_string()).into()),
+            Err(unavailable) => Err(unavailable_page(&self.app, &unavailable.to_string()).into()),
         }
     }
 
@@ -128,9 +128,9 @@ impl Visit {
                     NameIdSource::Claim => text.needs_identifier(&name),
                     NameIdSource::Sub | NameIdSource::Username => text.needs_username(&name),
                 };
-                stop(app, StatusCode::FORBIDDEN, app.text.barred.headline(&name), lead)
+                problem_page(app, StatusCode::FORBIDDEN, app.text.barred.headline(&name), lead)
             }
-            Err(unavailable) => in_a_moment(app, &unavailable.to_string()),
+            Err(unavailable) => retry_page(app, &unavailable.to_string()),
         }
     }
 
@@ -153,7 +153,7 @@ impl Visit {
         let app = &self.app;
         match answer {
             Authorization::SignIn { request, .. } => return pending::sign_in_first(app, request),
-            Authorization::NotNow(why) => return in_a_moment(app, why),
+            Authorization::NotNow(why) => return retry_page(app, why),
             Authorization::Barred(denied) => self.deny(&denied.user, denied.why.name()),
             Authorization::Broken { problem, .. } => {
                 self.count("invalid_request");
@@ -161,7 +161,7 @@ impl Visit {
             }
             _ => {}
         }
-        back(app, answer)
+        return_to_app(app, answer)
     }
 
     fn reject(&self, error: ParseError) -> Response {

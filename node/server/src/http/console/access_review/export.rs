@@ -6,15 +6,15 @@ use std::sync::Arc;
 use axum::response::{IntoResponse, Response};
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
-use symbolon_core::state::{Client, Member, Profile, View};
+use symbolon_core::state::{Client, CollectionValue, Profile, View};
 use symbolon_core::time::Wall;
 
 use super::super::Console;
-use super::super::audit_export::{MARK, csv_row};
-use super::super::steps::Steps;
+use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};
+use super::super::chunked_body::ChunkSource;
 use super::find_app;
 use crate::date::{iso_date, time_of_day};
-use crate::http::middleware::read::Named;
+use crate::http::middleware::read::PathParams;
 
 /// The users that an export examines before it yields to other requests.
 const BATCH: usize = 256;
@@ -48,7 +48,7 @@ pub(super) async fn all_apps(console: Console) -> Response {
     respond(&console, &view, "app-access", [Section::Header(&APP_COLUMNS)].into_iter().chain(apps).collect())
 }
 
-pub(super) async fn one_app(console: Console, Named(id): Named) -> Result<Response, Response> {
+pub(super) async fn one_app(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
     let view = console.view();
     find_app(&view, &id)?;
     Ok(respond(&console, &view, "app-access", [Section::Header(&APP_COLUMNS), Section::App(id.into())].into()))
@@ -75,7 +75,7 @@ fn timestamp(at: Wall) -> String {
     format!("{}T{}Z", iso_date(at), time_of_day(at))
 }
 
-impl Steps for Export {
+impl ChunkSource for Export {
     async fn next(mut self) -> Option<(Bytes, Export)> {
         loop {
             tokio::task::yield_now().await;
@@ -92,7 +92,7 @@ impl Export {
     fn advance(&mut self) -> Option<String> {
         let users = Vec::from_iter(self.view.ids(Profile::COLLECTION, &self.after).take(BATCH).cloned());
         let (text, last) = match self.sections.front()? {
-            Section::Header(columns) => (MARK.to_owned() + &self.row(**columns), None),
+            Section::Header(columns) => (BYTE_ORDER_MARK.to_owned() + &self.row(**columns), None),
             Section::App(id) => (users.iter().filter_map(|user| self.app_row(id, user)).collect(), users.last()),
             Section::Roles => (users.iter().map(|user| self.role_rows(user)).collect(), users.last()),
             Section::Tokens => (self.token_rows(), None),

@@ -5,20 +5,20 @@ mod export;
 use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
-use symbolon_core::ask::Refusal;
-use symbolon_core::state::{ApiToken, Client, Member, Profile, RoleStatus, View};
+use symbolon_core::request::Refusal;
+use symbolon_core::state::{ApiToken, Client, CollectionValue, Profile, RoleStatus, View};
 
 use super::api_tokens::{grant_texts, role_texts};
-use super::apps::{SearchResults, rule_in_words};
-use super::frame::{Frame, Here};
-use super::people::{actor_name, called, in_address, page_of};
+use super::apps::{SearchResults, describe_rule};
+use super::frame::{Frame, MenuItem};
 use super::routing::{Need, Routes, get};
+use super::users::{actor_name, display_name, page_of, url_encode};
 use super::{Console, parameter};
 use crate::http::ApiError;
-use crate::http::account::shown_moment;
-use crate::http::login::people::render;
-use crate::http::middleware::read::Named;
-use crate::i18n::{Texts, Words};
+use crate::http::account::time_element;
+use crate::http::login::sign_in_pages::render;
+use crate::http::middleware::read::PathParams;
+use crate::i18n::{SafeHtml, Texts};
 
 const PAGE: usize = 50;
 /// The most users that one page examines. If it excludes most of them, it is shorter, and links to the next page.
@@ -36,18 +36,18 @@ pub(super) fn routes() -> Routes {
 }
 
 /// The style and the text of a badge.
-type Badge<'a> = (&'static str, Words<'a>);
+type Badge<'a> = (&'static str, SafeHtml<'a>);
 
 /// An app, a user or an API token, with the lines that describe its access.
 struct Row<'a> {
     path: String,
     name: &'a str,
     caption: Option<&'a str>,
-    lines: Vec<(Words<'a>, Option<Badge<'a>>)>,
+    lines: Vec<(SafeHtml<'a>, Option<Badge<'a>>)>,
 }
 
 struct Table<'a> {
-    headings: [Words<'a>; 2],
+    headings: [SafeHtml<'a>; 2],
     rows: Vec<Row<'a>>,
 }
 
@@ -56,8 +56,8 @@ struct Table<'a> {
 struct ReviewPage<'a> {
     frame: Frame,
     path: String,
-    title: Words<'a>,
-    lead: Words<'a>,
+    title: SafeHtml<'a>,
+    lead: SafeHtml<'a>,
     has_export: bool,
     /// Only tables with rows.
     tables: Vec<Table<'a>>,
@@ -67,8 +67,8 @@ struct ReviewPage<'a> {
 }
 
 impl<'a> ReviewPage<'a> {
-    fn new(console: &'a Console, path: &str, lead: Words<'a>) -> ReviewPage<'a> {
-        let (frame, title) = (console.frame(Here::Access, ""), console.app.text.access_review.title());
+    fn new(console: &'a Console, path: &str, lead: SafeHtml<'a>) -> ReviewPage<'a> {
+        let (frame, title) = (console.frame(MenuItem::Access, ""), console.app.text.access_review.title());
         ReviewPage {
             frame,
             path: path.to_owned(),
@@ -82,7 +82,7 @@ impl<'a> ReviewPage<'a> {
     }
 
     /// The path and the label of each tab, and whether it is selected.
-    fn tabs(&self) -> [(&'static str, Words<'_>, bool); 3] {
+    fn tabs(&self) -> [(&'static str, SafeHtml<'_>, bool); 3] {
         let text = &self.frame.text.access_review;
         let current = self.path.split_once("/apps/").map_or(&*self.path, |(tab, _)| tab);
         [
@@ -93,7 +93,7 @@ impl<'a> ReviewPage<'a> {
         .map(|(path, label)| (path, label, path == current))
     }
 
-    fn add_table(&mut self, headings: [Words<'a>; 2], rows: Vec<Row<'a>>) {
+    fn add_table(&mut self, headings: [SafeHtml<'a>; 2], rows: Vec<Row<'a>>) {
         self.tables.extend((!rows.is_empty()).then_some(Table { headings, rows }));
     }
 
@@ -109,7 +109,7 @@ impl<'a> ReviewPage<'a> {
         for (examined, user) in users.enumerate() {
             let row = row(user);
             if examined == MAX_EXAMINED || rows.len() == PAGE && row.is_some() {
-                self.next = Some(format!("after={}", in_address(last)));
+                self.next = Some(format!("after={}", url_encode(last)));
                 break;
             }
             rows.extend(row);
@@ -123,11 +123,11 @@ fn user_row<'a>(
     console: &'a Console,
     view: &'a View,
     user: &'a str,
-    mut lines: Vec<(Words<'a>, Option<Badge<'a>>)>,
+    mut lines: Vec<(SafeHtml<'a>, Option<Badge<'a>>)>,
 ) -> Row<'a> {
-    let (text, name) = (&*console.app.text, called(view, user));
+    let (text, name) = (&*console.app.text, display_name(view, user));
     lines.extend(view.offboarding_schedule(user).map(|pending| {
-        let time = shown_moment(text, pending.at);
+        let time = time_element(text, pending.at);
         (text.access_review.ends(time, actor_name(console, view, &pending.by)), None)
     }));
     Row { path: page_of(user), name, caption: Some(view.user_name(user)).filter(|username| *username != name), lines }
@@ -141,8 +141,9 @@ fn members<'a>(
     after: &str,
 ) -> impl Iterator<Item = &'a str> + use<'a> {
     let groups = groups.into_iter().filter(|group| !group.is_empty());
-    let mut lists =
-        Vec::from_iter(groups.map(|group| console.app.searches.members(&console.app, view, group, after).peekable()));
+    let mut lists = Vec::from_iter(
+        groups.map(|group| console.app.user_index.members(&console.app, view, group, after).peekable()),
+    );
     std::iter::from_fn(move || {
         let next = lists.iter_mut().filter_map(|list| list.peek().copied()).min()?;
         lists.iter_mut().for_each(|list| _ = list.next_if_eq(&next));
@@ -159,7 +160,7 @@ fn find_app<'a>(view: &'a View, id: &str) -> Result<&'a Client, Response> {
 }
 
 fn path_of_app(id: &str) -> String {
-    format!("/ui/access/apps/{}", in_address(id))
+    format!("/ui/access/apps/{}", url_encode(id))
 }
 
 async fn apps(console: Console, RawQuery(query): RawQuery) -> Response {
@@ -172,14 +173,14 @@ async fn apps(console: Console, RawQuery(query): RawQuery) -> Response {
         path: path_of_app(id),
         name: &client.name,
         caption: Some(&**id).filter(|id| *id != client.name),
-        lines: vec![(rule_in_words(&view, text, id), None)],
+        lines: vec![(describe_rule(&view, text, id), None)],
     });
     let mut page = ReviewPage::new(&console, "/ui/access", text.access_review.apps_lead());
     page.add_table([text.app_list.app(), text.access_review.rule()], rows.collect());
     render(&ReviewPage { is_first: found.number == 1, next: found.next(), ..page })
 }
 
-async fn app(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Result<Response, Response> {
+async fn app(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let (guard, texts, after) = (console.view(), &*console.app.text, cursor(query));
     let (view, text): (&View, _) = (&guard, &texts.access_review);
     let title = texts.app_access.title(&find_app(view, &id)?.name);
@@ -189,7 +190,7 @@ async fn app(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> R
             Some(groups) => Box::new(members(&console, view, groups.iter().map(String::as_str).collect(), &after)),
             None => Box::new(view.ids(Profile::COLLECTION, &after).map(|user| &**user)),
         };
-    let lead = Words::joined([rule_in_words(view, texts, &id), text.app_lead()], " ");
+    let lead = SafeHtml::join([describe_rule(view, texts, &id), text.app_lead()], " ");
     let mut page = ReviewPage { title, ..ReviewPage::new(&console, &path_of_app(&id), lead) };
     let rows = page.paginate(&after, candidates, |user| {
         let access = view.app_access(user, &id)?;
@@ -213,11 +214,11 @@ fn status_badge(text: &Texts, status: RoleStatus) -> Option<Badge<'_>> {
 
 fn token_row<'a>(text: &'a Texts, view: &View, id: &str, token: &'a ApiToken) -> Row<'a> {
     let grants = token.grants.iter().map(|grant| grant_texts(text, *grant).0);
-    let role = Words::joined([role_texts(text, token.role).0].into_iter().chain(grants), ", ");
+    let role = SafeHtml::join([role_texts(text, token.role).0].into_iter().chain(grants), ", ");
     let lines = vec![
-        (Words::joined([text.access_review.token(), role], " · "), status_badge(text, view.token_role_status(id))),
+        (SafeHtml::join([text.access_review.token(), role], " · "), status_badge(text, view.token_role_status(id))),
         (text.api_tokens.owned_by(view.user_name(&token.owner.user)), None),
-        (text.access_review.expires(shown_moment(text, token.expires)), None),
+        (text.access_review.expires(time_element(text, token.expires)), None),
     ];
     Row { path: "/ui/settings/tokens".to_owned(), name: &token.name, caption: None, lines }
 }
@@ -229,7 +230,7 @@ async fn roles(console: Console, RawQuery(query): RawQuery) -> Response {
     let rows = page.paginate(&after, users, |user| {
         let lines = Vec::from_iter(view.roles_of(user).into_iter().map(|(role, group, status)| {
             let parts = [role_texts(text, role).0, text.access_review.member_of(view.group_name(group))];
-            (Words::joined(parts, " · "), status_badge(text, status))
+            (SafeHtml::join(parts, " · "), status_badge(text, status))
         }));
         (!lines.is_empty()).then(|| user_row(&console, &view, user, lines))
     });

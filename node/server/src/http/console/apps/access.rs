@@ -1,4 +1,5 @@
-//! Who may use an app: everybody, some groups or nobody, with a second factor or without; and who is kept out of it.
+//! The console page for an app's access rule: which groups may use the app, whether it requires a second factor, and
+//! which users are denied access.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,41 +8,41 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::admin::{EditClient, Editable, Precondition, SetDenial};
-use symbolon_core::ask::{Actor, Receipt};
+use symbolon_core::admin::{EditClient, EditTarget, Precondition, SetDenial};
 use symbolon_core::mutants::{self, Mutant};
-use symbolon_core::state::{Client, DenialReason, Group, Member, View};
+use symbolon_core::request::{Actor, Receipt};
+use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 
-use super::delete::further;
-use super::new::Problems;
-use super::of_group::closed_roles;
-use super::one;
-use super::settings::none;
-use super::start::segment;
-use super::{Console, Frame, Here};
+use super::delete::additional_clients;
+use super::detail;
+use super::group_apps::closed_roles;
+use super::launch_url::segment;
+use super::new::FieldErrors;
+use super::settings::app_not_found;
+use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::admin::{Admin, rule_of};
-use crate::http::console::line::url_safe;
+use crate::http::console::audit_format::url_safe;
 use crate::http::console::parameter;
-use crate::http::console::people::{UserMatch, meant};
 use crate::http::console::routing::{Need, Routes, get, post};
-use crate::http::edit_form::{self, Basis, Edit, FieldKind, Shown, Snapshot};
-use crate::http::login::people::{again, go, render};
-use crate::http::middleware::read::{self, FormFields, Named, Wait};
-use crate::i18n::{Texts, Words};
+use crate::http::console::users::{UserMatch, match_user};
+use crate::http::edit_form::{self, Edit, FieldKind, FormBaseline, ShownValues, Snapshot};
+use crate::http::login::sign_in_pages::{reject_form, render, see_other};
+use crate::http::middleware::read::{self, FormFields, PathParams, Wait};
+use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::roles::admitted_groups;
 
-/// The most groups that the browser suggests while somebody types.
-const OFFERED: usize = 200;
-/// The most denied people that the page shows at once.
-const SHOWN: usize = 50;
+/// The maximum number of groups offered for autocompletion.
+const MAX_SUGGESTIONS: usize = 200;
+/// The maximum number of denied users that the page lists.
+const MAX_DENIED_LISTED: usize = 50;
 /// Maps the fields of an access rule and of a denial to the fields of the form.
 const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/apps/{id}/access", get(show, Need::VIEW).post(edit, Need::CHANGE))
-        .route("/ui/apps/{id}/use", get(show_app, Need::VIEW).post(set_use, Need::CHANGE))
+        .route("/ui/apps/{id}/use", get(show_app, Need::VIEW).post(set_enabled, Need::CHANGE))
         .route("/ui/apps/{id}/access/denied", post(deny, Need::CHANGE))
         .route("/ui/apps/{id}/access/allowed", post(allow, Need::CHANGE))
 }
@@ -54,21 +55,21 @@ struct AccessPage<'a> {
     segment: &'a str,
     name: &'a str,
     said: AccessSummary,
-    basis: Basis,
+    basis: FormBaseline,
     /// Whether the reader may use the app.
     reader: Result<(), DenialReason>,
     /// The groups that grant a role in the app but have no access to it, and the groups that have access.
     closed_roles: Option<(String, String)>,
-    /// The groups that there are.
+    /// Existing groups, for autocompletion.
     offered: Vec<&'a str>,
-    denied: Denied<'a>,
+    denied: DeniedUsers<'a>,
     /// The name that was entered to deny a person access.
     user: String,
-    problems: Problems,
+    problems: FieldErrors,
 }
 
-/// People who are kept out.
-struct Denied<'a> {
+/// The users who are denied access to an app.
+struct DeniedUsers<'a> {
     /// The first of the denied people, sorted by login name.
     shown: Vec<&'a str>,
     /// How many follow them.
@@ -77,14 +78,14 @@ struct Denied<'a> {
     typed: String,
 }
 
-impl<'a> Denied<'a> {
-    fn find(view: &'a View, client: &str, typed: String) -> Denied<'a> {
+impl<'a> DeniedUsers<'a> {
+    fn find(view: &'a View, client: &str, typed: String) -> DeniedUsers<'a> {
         let mut all = view.denied_at(client);
-        all.retain(|user| typed.is_empty() || view.answers_to(user, &typed));
+        all.retain(|user| typed.is_empty() || view.user_matches(user, &typed));
         all.sort_unstable();
-        let more = all.len().saturating_sub(SHOWN);
-        all.truncate(SHOWN);
-        Denied { shown: all, more, typed }
+        let more = all.len().saturating_sub(MAX_DENIED_LISTED);
+        all.truncate(MAX_DENIED_LISTED);
+        DeniedUsers { shown: all, more, typed }
     }
 
     /// Whether the list of denied people is longer than one page.
@@ -93,16 +94,16 @@ impl<'a> Denied<'a> {
     }
 }
 
-/// For whom an app is.
+/// An app's access rule, as the form shows it.
 pub(super) struct AccessSummary {
     /// `all`, `groups` or `nobody`.
     who: &'static str,
     /// Groups, one a line.
     groups: String,
     needs_second_factor: bool,
-    /// Groups that nobody made yet.
+    /// Groups that the rule names but that do not exist.
     unknown: Vec<String>,
-    /// The lists of groups, if several were set at the same time and each has to let a person in.
+    /// The group lists of concurrently set rules. A user must satisfy each of them.
     each_of: Vec<Vec<String>>,
     /// The groups for which the app itself is set up; empty if it is for all users.
     admitted: Vec<String>,
@@ -116,20 +117,20 @@ impl AccessPage<'_> {
         matches!(&self.reader, Err(DenialReason::InNoGroup(groups)) if !groups.is_empty())
     }
 
-    /// Where a group is made.
+    /// The URL of the form that creates this group.
     fn maker(&self, group: &str) -> String {
         self.frame.at(&format!("/ui/groups?name={}#new", url_safe(group)))
     }
 }
 
 /// An app's access rule, including its requirement of a second factor.
-pub(in crate::http::console) fn rule_in_words(view: &View, text: &Texts, id: &str) -> Words<'static> {
+pub(in crate::http::console) fn describe_rule(view: &View, text: &Texts, id: &str) -> SafeHtml<'static> {
     if view.is_suspended(Client::COLLECTION, id) {
         return text.app_access.nobody_may().into_owned();
     }
     let rule = AccessSummary::of(view, id);
     let second_factor = rule.needs_second_factor.then(|| text.access_review.requires_second_factor());
-    Words::joined([rule.in_words(text)].into_iter().chain(second_factor), " ")
+    SafeHtml::join([rule.in_words(text)].into_iter().chain(second_factor), " ")
 }
 
 impl AccessSummary {
@@ -156,11 +157,11 @@ impl AccessSummary {
     }
 
     /// Reads the rule from the form.
-    fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
+    fn from_form(form: &FormFields, before: &AccessSummary) -> AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
         let needs_second_factor = form.get("second_factor").is_some();
         AccessSummary {
-            who: chosen(form, before.who == "groups"),
+            who: chosen_audience(form, before.who == "groups"),
             groups,
             needs_second_factor,
             unknown: Vec::new(),
@@ -185,7 +186,7 @@ impl AccessSummary {
     }
 
     /// Describes in a few words who may use the app.
-    pub(super) fn in_words<'a>(&self, text: &'a Texts) -> Words<'a> {
+    pub(super) fn in_words<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
         let has_no_role = |group: &&str| !self.admitted.iter().any(|admitted| admitted == group);
         match self.who {
             "all" if !self.admitted.is_empty() => text.app_access.only_roles(self.shown(&self.admitted, ", ")),
@@ -242,9 +243,9 @@ pub(super) fn names(typed: &str) -> Vec<&str> {
     typed.lines().map(str::trim).filter(|group| !group.is_empty()).collect()
 }
 
-async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
 }
 
@@ -256,7 +257,7 @@ fn page<'a>(
     query: &str,
 ) -> AccessPage<'a> {
     AccessPage {
-        frame: console.frame(Here::Apps, query),
+        frame: console.frame(MenuItem::Apps, query),
         id: id.to_owned(),
         segment,
         name: &client.name,
@@ -264,33 +265,35 @@ fn page<'a>(
         basis: AccessSummary::of(view, id).snapshot(client).basis(),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
-        offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| view.group_name(name)).collect(),
-        denied: Denied::find(view, id, parameter(query, "q").unwrap_or_default().trim().to_owned()),
+        offered: view.all::<Group>("").take(MAX_SUGGESTIONS).map(|(name, _)| view.group_name(name)).collect(),
+        denied: DeniedUsers::find(view, id, parameter(query, "q").unwrap_or_default().trim().to_owned()),
         user: String::new(),
-        problems: Problems::default(),
+        problems: FieldErrors::default(),
     }
 }
 
-async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+async fn edit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let mut form = read::form(request.into_body()).await?;
-    let edits_groups = Shown::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view(), &id));
+    let edits_groups =
+        ShownValues::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view(), &id));
     // An edit of the groups must not enable an app that has been disabled since the page was loaded.
     let snapshot = |view: &View| {
         let stored = AccessSummary::of(view, &id).snapshot(view.get(&id)?).confirming(edits_groups.then_some("who"));
         Some(stored.filtering((form.get("who") != Some("nobody")).then_some("groups")))
     };
     let save = |edit| save_rule(&console, &id, edit);
-    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+    Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
 /// Rewrites the form in the terms of [`AccessSummary::snapshot`]. Returns whether the user edited the groups.
-fn normalize(form: &mut FormFields, shown: &Shown, view: &View, id: &str) -> bool {
-    let who = chosen(form, shown.had("who", &["groups"]));
+fn normalize(form: &mut FormFields, shown: &ShownValues, view: &View, id: &str) -> bool {
+    let who = chosen_audience(form, shown.had("who", &["groups"]));
     let typed = names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
     // A stored name may be waiting for a group with exactly that spelling.
     let stored = AccessSummary::of(view, id).unknown;
-    let key =
-        |group| if stored.iter().any(|name| name == group) { view.group_key(group) } else { view.meant_group(group) };
+    let key = |group| {
+        if stored.iter().any(|name| name == group) { view.group_key(group) } else { view.resolve_group(group) }
+    };
     let keys: Vec<String> = typed.into_iter().map(key).map(str::to_owned).collect();
     form.set("who", [who]);
     form.set("groups", [keys.join("\n")]);
@@ -299,15 +302,15 @@ fn normalize(form: &mut FormFields, shown: &Shown, view: &View, id: &str) -> boo
 
 /// Who may use the app. Entering groups where there were none restricts it to them, even if "everybody" or "nobody"
 /// is still selected.
-fn chosen(form: &FormFields, had_groups: bool) -> &'static str {
+fn chosen_audience(form: &FormFields, had_groups: bool) -> &'static str {
     let names_first = !had_groups && !names(form.get("groups").unwrap_or_default()).is_empty();
     ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first).unwrap_or("groups")
 }
 
 async fn save_rule(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
-    let Some(client) = view.get::<Client>(id) else { return none(console) };
-    let said = AccessSummary::typed(form, &AccessSummary::of(view, id));
+    let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
+    let said = AccessSummary::from_form(form, &AccessSummary::of(view, id));
     let (segment, text) = (segment(id), &console.app.text.app_access);
     let page = |problems| AccessPage {
         problems,
@@ -315,14 +318,14 @@ async fn save_rule(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
         ..page(console, view, (id, client), &segment, "")
     };
     if said.who == "groups" && said.names().is_empty() {
-        let problems = Problems::one("groups", text.no_groups());
-        return again(&AccessPage { said, ..page(problems) });
+        let problems = FieldErrors::one("groups", text.no_groups());
+        return reject_form(&AccessPage { said, ..page(problems) });
     }
     match set_rule(console, &edit, (id, client), &said.rule()).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
-            let problems = Problems::of_error(&error.message, &FIELDS);
-            again(&AccessPage { said, ..page(problems) })
+            let problems = FieldErrors::of_error(&error.message, &FIELDS);
+            reject_form(&AccessPage { said, ..page(problems) })
         }
     }
 }
@@ -334,10 +337,12 @@ async fn set_rule(
     (id, client): (&str, &Client),
     rule: &Value,
 ) -> Result<Receipt, ApiError> {
-    for other in further(&edit.view, id, client) {
-        let unchanged = Precondition::unchanged(Editable::App(other.clone()), &edit.view);
+    for other in additional_clients(&edit.view, id, client) {
+        let unchanged = Precondition::unchanged(EditTarget::App(other.clone()), &edit.view);
         let change = EditClient { profile: additional_rule(&edit.view, id, &other, rule), id: other };
-        console.save_with(edit, Admin::of(&console.session).provided(unchanged), change, &Wait::default()).await?;
+        console
+            .save_with(edit, Admin::of(&console.session).with_precondition(unchanged), change, &Wait::default())
+            .await?;
     }
     Ok(console.save(edit, EditClient { id: id.to_owned(), profile: rule.clone() }).await?.1)
 }
@@ -364,67 +369,71 @@ fn additional_rule(view: &View, app: &str, other: &str, rule: &Value) -> Value {
 }
 
 /// What the buttons that enable an app rely on.
-pub(super) fn use_snapshot(view: &View, id: &str, client: &Client) -> Snapshot {
+pub(super) fn enabled_snapshot(view: &View, id: &str, client: &Client) -> Snapshot {
     Snapshot::of_app(client)
         .assuming("who", AccessSummary::of(view, id).who)
         .assuming("former", former_groups(view, id))
 }
 
-/// Leads to the app's page, which has the buttons for [`set_use`].
-async fn show_app(console: Console, Named(id): Named) -> Response {
-    go(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))))
+/// Leads to the app's page, which has the buttons for [`set_enabled`].
+async fn show_app(console: Console, PathParams(id): PathParams) -> Response {
+    see_other(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))))
 }
 
 /// Disables an app, or enables it again for everybody or for its former groups. The requirement of a second factor is
 /// kept.
-async fn set_use(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+async fn set_enabled(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let snapshot = |view: &View| Some(use_snapshot(view, &id, view.get(&id)?));
-    let save = |edit| save_use(&console, &id, edit);
-    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+    let snapshot = |view: &View| Some(enabled_snapshot(view, &id, view.get(&id)?));
+    let save = |edit| save_enabled(&console, &id, edit);
+    Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
-async fn save_use(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+async fn save_enabled(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
-    let Some(client) = view.get::<Client>(id) else { return none(console) };
+    let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
     let (segment, former) = (segment(id), former_groups(view, id));
     let (groups, done) = match form.get("for") {
         Some("all") => (Value::Null, "in-use"),
         Some("former") if !former.is_empty() => (json!(former), "in-use"),
         Some("nobody") => (json!([]), "out-of-use"),
-        _ => return go(&console.app.site().at(&format!("/ui/apps/{segment}/access"))),
+        _ => return see_other(&console.app.site().at(&format!("/ui/apps/{segment}/access"))),
     };
     match set_rule(console, &edit, (id, client), &json!({ "for": groups })).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}"), done, &receipt),
-        Err(error) => one::refused(console, view, (id, client), &segment, &error.message),
+        Err(error) => detail::error_page(console, view, (id, client), &segment, &error.message),
     }
 }
 
-async fn deny(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    set(console, id, request, true).await
+async fn deny(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+    submit_denial(console, id, request, true).await
 }
 
-async fn allow(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    set(console, id, request, false).await
+async fn allow(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+    submit_denial(console, id, request, false).await
 }
 
-/// Keeps a person out of the app, or lets them in again.
-async fn set(console: Console, id: String, request: Request, denied: bool) -> Result<Response, ApiError> {
+/// Denies a user access to the app, or removes the denial.
+async fn submit_denial(console: Console, id: String, request: Request, denied: bool) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let Some(client) = view.get::<Client>(&id) else { return Ok(app_not_found(&console)) };
     let typed = form.get("user").unwrap_or_default().trim();
     let refused = |segment: &str, problem: &dyn ToString| {
         let page = page(&console, &view, (&id, client), segment, "");
-        again(&AccessPage { user: typed.to_owned(), problems: Problems::one("user", problem.to_string()), ..page })
+        reject_form(&AccessPage {
+            user: typed.to_owned(),
+            problems: FieldErrors::one("user", problem.to_string()),
+            ..page
+        })
     };
-    let user = match if denied { meant(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
+    let user = match if denied { match_user(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
         UserMatch::One(user) => user,
-        UserMatch::OneOf(users) => {
+        UserMatch::Ambiguous(users) => {
             let problem = console.app.text.app_access.several(users.join(", ")).plain();
             return Ok(refused(&segment(&id), &problem));
         }
-        UserMatch::Nobody => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
+        UserMatch::NotFound => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
     };
     let segment = segment(&id);
     Ok(match set_denial(&console, &user, &id, denied).await {
@@ -433,7 +442,7 @@ async fn set(console: Console, id: String, request: Request, denied: bool) -> Re
     })
 }
 
-/// Keeps a person out of an app and of its additional clients, or lets them into all of them again.
+/// Denies a user access to an app and its additional clients, or removes those denials.
 pub(in crate::http::console) async fn set_denial(
     console: &Console,
     user: &str,
@@ -441,7 +450,7 @@ pub(in crate::http::console) async fn set_denial(
     denied: bool,
 ) -> Result<Receipt, ApiError> {
     let view = console.view();
-    let further = view.get::<Client>(id).map(|client| further(&view, id, client)).unwrap_or_default();
+    let further = view.get::<Client>(id).map(|client| additional_clients(&view, id, client)).unwrap_or_default();
     let by = Actor::User(console.session.user.clone()).to_string();
     let mut last = Receipt::default();
     for client in further.into_iter().chain([id.to_owned()]) {

@@ -5,19 +5,19 @@ use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use symbolon_api::saml::SamlCertificateInfo;
 use symbolon_core::apps::saml::{CertificateStep, CreateSamlCertificate, DeleteSamlCertificate, SetAppCertificate};
-use symbolon_core::ask::{Receipt, Refusal};
+use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{AppProtocol, SamlCertificate};
 use symbolon_core::time::Wall;
 
-use super::settings::none;
-use super::start::segment;
-use super::{Console, Frame, Here};
+use super::launch_url::segment;
+use super::settings::app_not_found;
+use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::admin::saml::describe;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self, FormFields, Named, Wait};
-use crate::i18n::{Texts, Words};
+use crate::http::login::sign_in_pages::{reject_form, render};
+use crate::http::middleware::read::{self, FormFields, PathParams, Wait};
+use crate::i18n::{SafeHtml, Texts};
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/{id}/certificate", get(show, Need::VIEW).post(submit, Need::CHANGE.fresh()))
@@ -37,9 +37,9 @@ struct Row<'a> {
     info: SamlCertificateInfo,
     expires: Wall,
     /// The style and the text of each badge.
-    badges: Vec<(&'static str, Words<'a>)>,
+    badges: Vec<(&'static str, SafeHtml<'a>)>,
     /// The form field and the label of each button.
-    actions: Vec<(&'static str, Words<'a>)>,
+    actions: Vec<(&'static str, SafeHtml<'a>)>,
 }
 
 impl<'a> Row<'a> {
@@ -64,7 +64,7 @@ impl<'a> Row<'a> {
             (is_published, CertificateStep::Unpublish.name(), text.unpublish()),
             (is_unused, "delete", text.delete()),
         ];
-        let shown = |(applies, name, words): (bool, &'static str, Words<'a>)| applies.then_some((name, words));
+        let shown = |(applies, name, words): (bool, &'static str, SafeHtml<'a>)| applies.then_some((name, words));
         Row {
             expires: Wall::from_seconds(info.expires),
             badges: badges.into_iter().filter_map(shown).collect(),
@@ -76,23 +76,23 @@ impl<'a> Row<'a> {
 
 fn page(console: &Console, id: &str, query: &str, problem: &str) -> Response {
     let view = console.view();
-    let Some(client) = view.app_using(AppProtocol::Saml, id) else { return none(console) };
+    let Some(client) = view.app_using(AppProtocol::Saml, id) else { return app_not_found(console) };
     let can_publish = view.app_certificates(id).is_some_and(|assigned| assigned.published.is_none());
     let all = view.all::<SamlCertificate>("").map(|(key, it)| describe(&view, key, it, console.app.now()));
     let mut rows: Vec<Row<'_>> = all.map(|info| Row::new(&console.app.text, id, info, can_publish)).collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.info.created));
-    let frame = console.frame(Here::Apps, query);
+    let frame = console.frame(MenuItem::Apps, query);
     let page = CertificatePage { frame, segment: &segment(id), name: &client.name, rows, problem };
-    if problem.is_empty() { render(&page) } else { again(&page) }
+    if problem.is_empty() { render(&page) } else { reject_form(&page) }
 }
 
-async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     page(&console, &id, &query.unwrap_or_default(), "")
 }
 
-async fn submit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+async fn submit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     if console.view().app_using(AppProtocol::Saml, &id).is_none() {
-        return Ok(none(&console));
+        return Ok(app_not_found(&console));
     }
     let form = read::form(request.into_body()).await?;
     Ok(match apply(&console, &id, &form).await {

@@ -6,20 +6,20 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::json;
-use symbolon_core::admin::{EditClient, Editable};
+use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{AppProtocol, ClaimMapping, ClaimSource, Client, View};
 
+use super::launch_url::segment;
 use super::mapping::{self, source_label, target_label, wire_name};
-use super::settings::none;
-use super::start::segment;
-use super::{Console, Frame, Here};
+use super::settings::app_not_found;
+use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::claims::{ClaimList, attribute_change};
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Basis, Edit, Snapshot};
-use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self, Named};
-use crate::i18n::Words;
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::login::sign_in_pages::{reject_form, render};
+use crate::http::middleware::read::{self, PathParams};
+use crate::i18n::SafeHtml;
 
 const ONLY_MAPPED: &str = "mapped_claims_only";
 
@@ -39,9 +39,9 @@ struct ClaimsPage<'a> {
     base: String,
     client: &'a Client,
     rows: Vec<MappingRow<'a>>,
-    sources: Vec<(String, Words<'a>)>,
+    sources: Vec<(String, SafeHtml<'a>)>,
     is_only_mapped: bool,
-    basis: Basis,
+    basis: FormBaseline,
     problem: String,
     has_service_account: bool,
     attributes: ClaimList,
@@ -50,10 +50,10 @@ struct ClaimsPage<'a> {
 struct MappingRow<'a> {
     name: &'a str,
     claim: &'a str,
-    source: Words<'a>,
+    source: SafeHtml<'a>,
     /// The attribute, property, client or constant.
     detail: &'a str,
-    targets: Words<'a>,
+    targets: SafeHtml<'a>,
     scope: Option<&'a str>,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn path(id: &str) -> String {
 }
 
 fn page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: &str) -> ClaimsPage<'a> {
-    let (text, frame) = (&console.app.text, console.frame(Here::Apps, query));
+    let (text, frame) = (&console.app.text, console.frame(MenuItem::Apps, query));
     let row = |(name, mapping): (&'a String, &'a ClaimMapping)| {
         let targets = mapping.source.targets().iter().filter(|target| mapping.applies_to(**target));
         MappingRow {
@@ -75,7 +75,7 @@ fn page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: &str) 
             claim: mapping.claim.as_deref().unwrap_or("aud"),
             source: source_label(text, mapping.source),
             detail: mapping.from.as_deref().or(mapping.value.as_deref()).unwrap_or_default(),
-            targets: Words::joined(targets.map(|target| target_label(text, *target)), ", "),
+            targets: SafeHtml::join(targets.map(|target| target_label(text, *target)), ", "),
             scope: mapping.scope.as_deref(),
         }
     };
@@ -98,46 +98,50 @@ fn snapshot(client: &Client) -> Snapshot {
     Snapshot::of_app(client).checkbox(ONLY_MAPPED, client.mapped_claims_only == Some(true))
 }
 
-async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
-    let Some(client) = find(&view, &id) else { return none(&console) };
+    let Some(client) = find(&view, &id) else { return app_not_found(&console) };
     render(&page(&console, &id, client, &query.unwrap_or_default()))
 }
 
-async fn edit_defaults(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+async fn edit_defaults(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let (object, save) = (Editable::App(id.clone()), |edit| save_defaults(&console, &id, edit));
+    let (object, save) = (EditTarget::App(id.clone()), |edit| save_defaults(&console, &id, edit));
     Ok(edit_form::submit(&console.app, &form, object, |view| find(view, &id).map(snapshot), save).await)
 }
 
 async fn save_defaults(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
-    let Some(client) = find(&edit.view, id) else { return none(console) };
+    let Some(client) = find(&edit.view, id) else { return app_not_found(console) };
     let is_only_mapped = edit.form.get(ONLY_MAPPED).is_some();
     let value = is_only_mapped.then_some(true).or(client.mapped_claims_only.filter(|is_on| !is_on));
     match console.save(&edit, EditClient { id: id.to_owned(), profile: json!({ ONLY_MAPPED: value }) }).await {
         Ok((_, receipt)) => console.done(&path(id), "saved", &receipt),
         Err(error) => {
             let page = page(console, id, client, "");
-            again(&ClaimsPage { is_only_mapped, problem: error.message, basis: edit.basis.clone(), ..page })
+            reject_form(&ClaimsPage { is_only_mapped, problem: error.message, basis: edit.basis.clone(), ..page })
         }
     }
 }
 
-async fn edit_attribute(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+async fn edit_attribute(
+    console: Console,
+    PathParams(id): PathParams,
+    request: Request,
+) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let snapshot = |view: &View| Some(ClaimList::of_service(find(view, &id)?).snapshot(&form));
     let save = |edit| save_attribute(&console, &id, edit);
-    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+    Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
 async fn save_attribute(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
-    let Some(client) = find(&edit.view, id) else { return none(console) };
+    let Some(client) = find(&edit.view, id) else { return app_not_found(console) };
     let profile = json!({ "service_attributes": attribute_change(&edit.form) });
     match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
         Ok((_, receipt)) => console.done(&path(id), "saved", &receipt),
         Err(error) => {
             let page = page(console, id, client, "");
-            again(&ClaimsPage { attributes: page.attributes.refused(&edit, &error), ..page })
+            reject_form(&ClaimsPage { attributes: page.attributes.refused(&edit, &error), ..page })
         }
     }
 }

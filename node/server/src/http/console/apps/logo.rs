@@ -3,27 +3,27 @@
 use axum::extract::Request;
 use axum::response::Response;
 use symbolon_core::admin::{RemoveAppLogo, SetAppLogo};
-use symbolon_core::ask::Receipt;
+use symbolon_core::request::Receipt;
 use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
 
-use super::settings::none;
-use super::start::segment;
-use super::{Console, one};
+use super::launch_url::segment;
+use super::settings::app_not_found;
+use super::{Console, detail};
 use crate::http::console::routing::{Need, Routes, post};
-use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::read::{self, PathParams, Wait};
 use crate::setup::branding::Logo;
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/{id}/logo", post(submit, Need::CHANGE))
 }
 
-async fn submit(console: Console, Named(id): Named, request: Request) -> Response {
+async fn submit(console: Console, PathParams(id): PathParams, request: Request) -> Response {
     let outcome = apply(&console, id.clone(), request).await;
     let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     match outcome {
         Ok(receipt) => console.done(&format!("/ui/apps/{}", segment(&id)), "saved", &receipt),
-        Err(problem) => one::logo_refused(&console, &view, (&id, client), &console.app.text.say(&problem)),
+        Err(problem) => detail::logo_refused(&console, &view, (&id, client), &console.app.text.say(&problem)),
     }
 }
 

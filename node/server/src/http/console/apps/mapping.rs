@@ -7,19 +7,19 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::admin::{EditClient, Editable};
+use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{ClaimMapping, ClaimSource, ClaimTarget, Client, View};
 
 use super::claims::{find, path};
-use super::new::Problems;
-use super::settings::none;
-use super::{Console, Frame, Here};
+use super::new::FieldErrors;
+use super::settings::app_not_found;
+use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::parameter;
-use crate::http::edit_form::{self, Basis, Edit, FieldKind, Snapshot};
-use crate::http::login::people::{again, go, render};
-use crate::http::middleware::read::{self, FormFields, Named};
-use crate::i18n::{Texts, Words};
+use crate::http::edit_form::{self, Edit, FieldKind, FormBaseline, Snapshot};
+use crate::http::login::sign_in_pages::{reject_form, render, see_other};
+use crate::http::middleware::read::{self, FormFields, PathParams};
+use crate::i18n::{SafeHtml, Texts};
 
 /// The fields with a single value, in the order of the form.
 const FIELDS: [&str; 10] =
@@ -36,17 +36,17 @@ struct MappingPage<'a> {
     name: &'a str,
     is_new: bool,
     source: String,
-    title: Words<'a>,
+    title: SafeHtml<'a>,
     inputs: Vec<Input<'a>>,
     targets: Vec<Choice<'a>>,
-    basis: Basis,
-    problems: Problems,
+    basis: FormBaseline,
+    problems: FieldErrors,
 }
 
 struct Input<'a> {
     name: &'static str,
-    label: Words<'a>,
-    help: Words<'a>,
+    label: SafeHtml<'a>,
+    help: SafeHtml<'a>,
     value: String,
     /// Empty for a text field.
     choices: Vec<Choice<'a>>,
@@ -54,7 +54,7 @@ struct Input<'a> {
 
 struct Choice<'a> {
     value: String,
-    label: Words<'a>,
+    label: SafeHtml<'a>,
     is_chosen: bool,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn wire_name(value: &impl serde::Serialize) -> String {
     }
 }
 
-pub(super) fn source_label(text: &Texts, source: ClaimSource) -> Words<'_> {
+pub(super) fn source_label(text: &Texts, source: ClaimSource) -> SafeHtml<'_> {
     let text = &text.mappings;
     match source {
         ClaimSource::Property => text.property(),
@@ -83,7 +83,7 @@ pub(super) fn source_label(text: &Texts, source: ClaimSource) -> Words<'_> {
     }
 }
 
-pub(super) fn target_label(text: &Texts, target: ClaimTarget) -> Words<'_> {
+pub(super) fn target_label(text: &Texts, target: ClaimTarget) -> SafeHtml<'_> {
     match target {
         ClaimTarget::IdToken => text.mappings.id_token(),
         ClaimTarget::AccessToken => text.mappings.access_token(),
@@ -93,8 +93,8 @@ pub(super) fn target_label(text: &Texts, target: ClaimTarget) -> Words<'_> {
 }
 
 /// The label and the help of a field.
-fn field_texts<'a>(texts: &'a Texts, source: ClaimSource, field: &str) -> (Words<'a>, Words<'a>) {
-    let (text, no_help) = (&texts.mappings, Words::of(""));
+fn field_texts<'a>(texts: &'a Texts, source: ClaimSource, field: &str) -> (SafeHtml<'a>, SafeHtml<'a>) {
+    let (text, no_help) = (&texts.mappings, SafeHtml::escape(""));
     match (field, source) {
         ("claim", _) => (texts.claims.claim(), text.claim_help()),
         ("from", ClaimSource::Property) => (text.property(), no_help),
@@ -112,7 +112,7 @@ fn field_texts<'a>(texts: &'a Texts, source: ClaimSource, field: &str) -> (Words
 }
 
 fn input<'a>(texts: &'a Texts, source: ClaimSource, name: &'static str, value: String) -> Input<'a> {
-    let (text, literal) = (&texts.mappings, |name: &'static str| (name, Words::of(name)));
+    let (text, literal) = (&texts.mappings, |name: &'static str| (name, SafeHtml::escape(name)));
     let choices = match name {
         "from" if source == ClaimSource::Property => ClaimMapping::PROPERTIES.iter().copied().map(literal).collect(),
         "type" => vec![("", text.unset()), literal("text"), literal("number"), literal("boolean"), literal("json")],
@@ -155,7 +155,7 @@ fn page<'a>(
     form: Option<&FormFields>,
 ) -> MappingPage<'a> {
     let (text, frame, source, stored) =
-        (&console.app.text, console.frame(Here::Apps, ""), mapping.source, json!(mapping));
+        (&console.app.text, console.frame(MenuItem::Apps, ""), mapping.source, json!(mapping));
     let value =
         |field| form.map_or_else(|| wire_name(&stored[field]), |it| it.get(field).unwrap_or_default().to_owned());
     let chosen = form.map_or_else(|| targets_of(mapping), |form| form.all("targets").map(str::to_owned).collect());
@@ -179,27 +179,31 @@ fn page<'a>(
             .collect(),
         targets: source.targets().iter().map(target).collect(),
         basis: snapshot(text, client, if is_new { "" } else { name }).basis(),
-        problems: Problems::default(),
+        problems: FieldErrors::default(),
     }
 }
 
-pub(super) async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let (view, query) = (console.view(), query.unwrap_or_default());
-    let Some(client) = find(&view, &id) else { return none(&console) };
+    let Some(client) = find(&view, &id) else { return app_not_found(&console) };
     let name = parameter(&query, "name").unwrap_or_default();
     match initial(client.claim_mappings.get(&name), parameter(&query, "source").as_deref()) {
         Some(mapping) => render(&page(&console, (&id, client), (&name, &mapping), None)),
-        None => go(&console.app.site().at(&path(&id))),
+        None => see_other(&console.app.site().at(&path(&id))),
     }
 }
 
-pub(super) async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn edit(
+    console: Console,
+    PathParams(id): PathParams,
+    request: Request,
+) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let name = form.get("name").unwrap_or_default().trim();
     let shown = if form.get("new").is_some() { "" } else { name };
     let snapshot = |view: &View| Some(snapshot(&console.app.text, find(view, &id)?, shown));
     let save = |edit| save(&console, &id, name, edit);
-    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+    Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
 /// The mapping that the form describes, with `null` in each unset field.
@@ -221,12 +225,12 @@ fn submitted(form: &FormFields, before: &ClaimMapping) -> Value {
 }
 
 async fn save(console: &Console, id: &str, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
-    let (client, form) = (find(&edit.view, id).ok_or_else(|| none(console))?, &edit.form);
+    let (client, form) = (find(&edit.view, id).ok_or_else(|| app_not_found(console))?, &edit.form);
     let (stored, is_new) = (client.claim_mappings.get(name), form.get("new").is_some());
-    let before = initial(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| none(console))?;
+    let before = initial(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| app_not_found(console))?;
     let after = form.get("remove").is_none().then(|| submitted(form, &before));
     let problems = if is_new && stored.is_some() {
-        Problems::one("name", console.app.text.mappings.name_taken().plain())
+        FieldErrors::one("name", console.app.text.mappings.name_taken().plain())
     } else {
         let profile = json!({ "claim_mappings": { name: after } });
         match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
@@ -237,10 +241,10 @@ async fn save(console: &Console, id: &str, name: &str, edit: Arc<Edit>) -> Resul
                 fields.push(("claim_mappings", ""));
                 let message =
                     error.message.strip_prefix(&format!("claim_mappings.{name}.")).unwrap_or(&error.message);
-                Problems::of_error(message, &fields).translated(&console.app.text)
+                FieldErrors::of_error(message, &fields).translated(&console.app.text)
             }
         }
     };
     let page = page(console, (id, client), (name, &before), Some(form));
-    Ok(again(&MappingPage { problems, basis: edit.basis.clone(), ..page }))
+    Ok(reject_form(&MappingPage { problems, basis: edit.basis.clone(), ..page }))
 }

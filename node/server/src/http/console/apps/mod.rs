@@ -4,22 +4,22 @@ mod access;
 mod certificate;
 mod claims;
 mod delete;
+mod detail;
+mod diagnosis;
+mod group_apps;
+mod launch_url;
 mod logo;
 mod mapping;
 mod new;
-mod of_group;
-mod of_person;
-mod one;
-mod people;
 mod protocol_form;
 mod protocol_new;
 mod protocol_settings;
 mod secret;
 mod settings;
-mod start;
-mod tested;
-mod trial;
-mod trouble;
+mod sign_in_test;
+mod user_apps;
+mod users;
+mod verification;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,26 +30,26 @@ use axum::response::Response;
 use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Wall;
 
-pub(super) use self::access::{rule_in_words, set_denial};
-use self::start::{place, segment};
-use super::frame::{Frame, Here};
+pub(super) use self::access::{describe_rule, set_denial};
+use self::launch_url::{display_host, segment};
+use super::frame::{Frame, MenuItem};
 use super::{Console, parameter};
-use crate::http::account::shown_day;
+use crate::http::account::date_element;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::{letter_of, render};
+use crate::http::login::sign_in_pages::{initial_of, render};
 use crate::http::pages::app_logos;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::connect::id_and_prefix;
 use crate::recipes::known;
-use crate::recipes::wanted::of_suffix;
 
-pub(super) use self::of_group::{NamedApp, OfGroup};
-pub(super) use self::of_person::{UsableApps, closed_to};
-pub(in crate::http) use self::people::Uses;
+pub(super) use self::group_apps::{GroupAppRow, GroupApps};
+pub(super) use self::launch_url::{is_loopback, start_url};
 pub(super) use self::protocol_form::field_texts;
-pub(super) use self::start::{is_loopback, start_of};
+pub(super) use self::user_apps::{UsableApps, inaccessible_apps};
+pub(in crate::http) use self::users::AppUsageIndex;
 
 /// Apps on one page.
-const PAGE: usize = 50;
+const PAGE_SIZE: usize = 50;
 /// The grant type for signing in on a device without a browser (RFC 8628).
 const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
@@ -58,7 +58,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/apps", get(list, Need::VIEW))
         .merge(new::routes())
         .merge(protocol_new::routes())
-        .merge(one::routes())
+        .merge(detail::routes())
         .merge(settings::routes())
         .merge(claims::routes())
         .merge(logo::routes())
@@ -66,7 +66,7 @@ pub(super) fn routes() -> Routes {
         .merge(certificate::routes())
         .merge(delete::routes())
         .merge(access::routes())
-        .merge(trial::routes())
+        .merge(sign_in_test::routes())
 }
 
 /// An app's logo, or else its initial.
@@ -79,7 +79,7 @@ pub(super) struct AppIcon {
 
 impl AppIcon {
     pub(super) fn new(url: Option<String>, name: &str) -> AppIcon {
-        AppIcon { url, letter: letter_of(name) }
+        AppIcon { url, letter: initial_of(name) }
     }
 }
 
@@ -130,8 +130,8 @@ impl<T> SearchResults<T> {
     }
 }
 
-/// Whether the name, id or an address of an app begins with what somebody typed. An empty text finds all.
-pub(super) fn is_found(id: &str, client: &Client, typed: &str) -> bool {
+/// Whether an app's name, ID or one of its URLs starts with the search text. An empty text matches every app.
+pub(super) fn matches_search(id: &str, client: &Client, typed: &str) -> bool {
     let typed = typed.trim().to_lowercase();
     let begins = |text: &str| text.to_lowercase().starts_with(&typed);
     let mut addresses = client.redirect_uris.iter().chain(&client.client_uri).chain(client.protocol_urls());
@@ -139,22 +139,22 @@ pub(super) fn is_found(id: &str, client: &Client, typed: &str) -> bool {
         || begins(&client.name)
         || begins(id)
         || client.name.split_whitespace().any(begins)
-        || addresses.any(|address| begins(address) || begins(place(address)))
+        || addresses.any(|address| begins(address) || begins(display_host(address)))
 }
 
 /// The additional clients that recipes registered for apps. Pages show an app as its first client.
-pub(super) fn further_clients(view: &View) -> BTreeSet<String> {
+pub(super) fn all_additional_clients(view: &View) -> BTreeSet<String> {
     let recipe = |client: &Client| known(client.recipe.as_ref()?.get("recipe")?);
     let of = |(id, client): (&Arc<str>, &Client)| -> Vec<String> {
         let further = recipe(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
-        further.map(|further| of_suffix(id, &further.suffix).0).collect()
+        further.map(|further| id_and_prefix(id, &further.suffix).0).collect()
     };
     view.all::<Client>("").flat_map(of).collect()
 }
 
-/// The apps at which people sign in, each by its first client.
-fn for_people(view: &View) -> impl Iterator<Item = (&Arc<str>, &Client)> {
-    let further = further_clients(view);
+/// The apps to which users sign in, each represented by its first client.
+fn user_facing_apps(view: &View) -> impl Iterator<Item = (&Arc<str>, &Client)> {
+    let further = all_additional_clients(view);
     view.all::<Client>("")
         .filter(move |(id, client)| AppKind::of(client) != AppKind::Service && !further.contains(&***id))
 }
@@ -207,7 +207,7 @@ impl AppKind {
         AppKind::all().into_iter().find(|kind| kind.name() == name)
     }
 
-    fn label(self, text: &Texts) -> Words<'_> {
+    fn label(self, text: &Texts) -> SafeHtml<'_> {
         let text = &text.app_kinds;
         match self {
             AppKind::Web | AppKind::Protocol(AppProtocol::OpenId) => text.web(),
@@ -221,7 +221,7 @@ impl AppKind {
         }
     }
 
-    fn help(self, text: &Texts) -> Words<'_> {
+    fn help(self, text: &Texts) -> SafeHtml<'_> {
         let text = &text.app_kinds;
         match self {
             AppKind::Web | AppKind::Protocol(AppProtocol::OpenId) => text.web_help(),
@@ -237,7 +237,7 @@ impl AppKind {
 }
 
 /// Describes the app's client authentication method.
-fn proof<'a>(client: &Client, text: &'a Texts) -> Words<'a> {
+fn auth_method_label<'a>(client: &Client, text: &'a Texts) -> SafeHtml<'a> {
     let text = &text.app_kinds;
     match client.auth_method.name() {
         "none" => text.by_nothing(),
@@ -266,7 +266,7 @@ struct AppRow<'a> {
     kind: AppKind,
     client: &'a Client,
     /// The access rule. A service has no users.
-    rule: Option<Words<'a>>,
+    rule: Option<SafeHtml<'a>>,
     /// The time of the latest sign-in at the app.
     latest: Option<Wall>,
     is_out_of_use: bool,
@@ -277,16 +277,16 @@ impl AppRow<'_> {
         segment(self.id).into_owned()
     }
 
-    fn proof<'a>(&self, text: &'a Texts) -> Words<'a> {
-        proof(self.client, text)
+    fn proof<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
+        auth_method_label(self.client, text)
     }
 
-    fn connected<'a>(&self, text: &'a Texts) -> Words<'a> {
-        shown_day(text, self.client.created)
+    fn connected<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
+        date_element(text, self.client.created)
     }
 
-    fn last_sign_in<'a>(&'a self, text: &'a Texts) -> Option<Words<'a>> {
-        self.latest.map(|latest| shown_day(text, latest))
+    fn last_sign_in<'a>(&'a self, text: &'a Texts) -> Option<SafeHtml<'a>> {
+        self.latest.map(|latest| date_element(text, latest))
     }
 }
 
@@ -304,12 +304,14 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
     let mut found: Vec<(&Arc<str>, &Client)> = view
         .all::<Client>("")
-        .filter(|(id, client)| is_found(id, client, &typed) && kind.is_none_or(|kind| kind == AppKind::of(client)))
+        .filter(|(id, client)| {
+            matches_search(id, client, &typed) && kind.is_none_or(|kind| kind == AppKind::of(client))
+        })
         .collect();
     found.sort_by_cached_key(|(_, client)| client.name.to_lowercase());
-    let mut apps = SearchResults::new(found, typed, number, PAGE);
+    let mut apps = SearchResults::new(found, typed, number, PAGE_SIZE);
     apps.more.extend(kind.map(|kind| ("kind", kind.name().to_owned())));
-    console.app.uses.begun(&console.app).await;
+    console.app.uses.wait_for_build(&console.app).await;
     let uses = console.app.uses.with(&console.app, &view, |index| {
         let use_of = |(id, _): &(&Arc<str>, &Client)| index.latest(&[id]);
         apps.shown.iter().map(use_of).collect::<Vec<_>>()
@@ -318,8 +320,9 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let mut uses = uses.unwrap_or_default().into_iter();
     let apps = apps.map(|(id, client)| {
         let latest = uses.next().unwrap_or_default();
-        let start = client.protocol_urls().next().cloned().or_else(|| start_of(id, client, &view.issuer_for(client)));
-        let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
+        let start =
+            client.protocol_urls().next().cloned().or_else(|| start_url(id, client, &view.issuer_for(client)));
+        let place = start.map_or_else(|| id.to_string(), |start| display_host(&start).to_owned());
         let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
         let icon = AppIcon::new(app_logos::url(&view, id, None), &client.name);
         AppRow {
@@ -329,12 +332,12 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
             icon,
             kind: AppKind::of(client),
             client,
-            rule: (!client.is_service()).then(|| rule_in_words(&view, &console.app.text, id)),
+            rule: (!client.is_service()).then(|| describe_rule(&view, &console.app.text, id)),
             latest,
             is_out_of_use,
         }
     });
-    render(&AppsPage { frame: console.frame(Here::Apps, &query), apps, kind, has_uses })
+    render(&AppsPage { frame: console.frame(MenuItem::Apps, &query), apps, kind, has_uses })
 }
 
 impl<T> SearchResults<T> {

@@ -1,4 +1,5 @@
-//! Connects an app: by a recipe, which knows what the app needs, or as one of a few kinds. It registers what `symbolon app add` registers.
+//! The console pages that register an app, from a recipe or as one of a few generic kinds. They register the same
+//! clients as `symbolon app add`.
 
 use std::collections::BTreeMap;
 
@@ -6,29 +7,29 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
-use symbolon_core::admin::{CreateGiven, Created, EditGroup, Given, new_client};
-use symbolon_core::ask::{Receipt, Refusal};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, new_client};
+use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{Claimant, Client, Group, Namespace};
 use zeroize::Zeroizing;
 
 use super::access::{AccessSummary, names};
 use super::protocol_new::ProtocolChoice;
-use super::settings::{Occasion, SettingsSource, common_values, saved, show};
-use super::tested::Verification;
-use super::{AppIcon, AppKind, Console, Frame, Here};
+use super::settings::{Occasion, SettingsSource, common_values, saved_query, show};
+use super::verification::Verification;
+use super::{AppIcon, AppKind, Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::parameter;
-use crate::http::console::people::{TYPED, fresh_with};
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::{again, render};
+use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
+use crate::http::login::sign_in_pages::{reject_form, render};
 use crate::http::middleware::read::{self, FormFields, Wait};
 use crate::http::pages::app_logos;
-use crate::i18n::{Texts, Words};
-use crate::recipes::wanted::{WantedApp, of_suffix, origin, slug, with_defaults};
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::connect::{ConnectRequest, id_and_prefix, origin, slug, with_defaults};
 use crate::recipes::{Addresses, Recipe, Values, all_known, known};
 
 /// The recipe name in the URL for an app without a recipe.
-const OTHER: &str = "none";
+const NO_RECIPE: &str = "none";
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/new", get(choose, Need::VIEW).post(connect, Need::CHANGE))
@@ -47,7 +48,7 @@ struct ChoicePage<'a> {
 
 impl ChoicePage<'_> {
     fn icon(&self, name: &str, recipe: &Recipe) -> AppIcon {
-        AppIcon::new(app_logos::of_recipe(&self.frame.root, name), &recipe.title)
+        AppIcon::new(app_logos::recipe_url(&self.frame.root, name), &recipe.title)
     }
 
     fn verification(&self, recipe: &Recipe) -> Verification {
@@ -62,8 +63,8 @@ struct RecipePage<'a> {
     recipe: &'a Recipe,
     /// The name of the recipe.
     known_as: &'a str,
-    /// What can be chosen besides.
-    asked: Vec<Asked<'a>>,
+    /// The recipe's additional inputs.
+    asked: Vec<RecipeInput<'a>>,
     typed: NewAppForm<'a>,
 }
 
@@ -74,16 +75,16 @@ impl RecipePage<'_> {
 }
 
 /// A value that can be chosen: the answer to a question of the recipe, or the group of a role.
-struct Asked<'a> {
+struct RecipeInput<'a> {
     field: String,
-    label: Words<'a>,
+    label: SafeHtml<'a>,
     first: &'a str,
-    help: Words<'a>,
+    help: SafeHtml<'a>,
 }
 
 #[derive(Template)]
 #[template(path = "console/app-other.html")]
-struct OtherPage<'a> {
+struct GenericAppPage<'a> {
     frame: Frame,
     typed: NewAppForm<'a>,
 }
@@ -91,17 +92,17 @@ struct OtherPage<'a> {
 /// The form for a new app, with the submitted values and their errors.
 pub(super) struct NewAppForm<'a> {
     pub(super) form: &'a FormFields,
-    pub(super) problems: Problems,
+    pub(super) problems: FieldErrors,
 }
 
 /// Error messages by form field. An error that belongs to no field has the empty name.
 #[derive(Default)]
-pub(super) struct Problems(BTreeMap<String, String>);
+pub(super) struct FieldErrors(BTreeMap<String, String>);
 
-impl Problems {
+impl FieldErrors {
     /// A field with its problem.
-    pub(super) fn one(field: &str, problem: impl ToString) -> Problems {
-        Problems(BTreeMap::from([(field.to_owned(), problem.to_string())]))
+    pub(super) fn one(field: &str, problem: impl ToString) -> FieldErrors {
+        FieldErrors(BTreeMap::from([(field.to_owned(), problem.to_string())]))
     }
 
     pub(super) fn of(&self, field: &str) -> &str {
@@ -113,8 +114,8 @@ impl Problems {
     }
 
     /// Translates the messages that are still in English.
-    pub(super) fn translated(self, text: &Texts) -> Problems {
-        Problems(self.0.into_iter().map(|(field, problem)| (field, text.say(&problem).into_owned())).collect())
+    pub(super) fn translated(self, text: &Texts) -> FieldErrors {
+        FieldErrors(self.0.into_iter().map(|(field, problem)| (field, text.say(&problem).into_owned())).collect())
     }
 
     fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
@@ -122,13 +123,13 @@ impl Problems {
     }
 
     /// Assigns an error to the field that its message names first, if that is one of `fields`.
-    pub(super) fn of_error(message: &str, fields: &[(&str, &str)]) -> Problems {
+    pub(super) fn of_error(message: &str, fields: &[(&str, &str)]) -> FieldErrors {
         let named = message.split_once(": ").and_then(|(name, problem)| {
             let name = name.split(['[', '.']).next().unwrap_or(name);
             let (_, field) = fields.iter().find(|(known, _)| *known == name)?;
             Some(((*field).to_owned(), problem.to_owned()))
         });
-        Problems(BTreeMap::from([named.unwrap_or_else(|| (String::new(), message.to_owned()))]))
+        FieldErrors(BTreeMap::from([named.unwrap_or_else(|| (String::new(), message.to_owned()))]))
     }
 }
 
@@ -150,7 +151,7 @@ async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let typed = parameter(&query, "q").unwrap_or_default();
     let Some(chosen) = parameter(&query, "recipe") else {
-        let frame = console.frame(Here::Apps, &query);
+        let frame = console.frame(MenuItem::Apps, &query);
         let text = &console.app.text;
         let mut others = ProtocolChoice::recipes();
         others.retain(|choice| {
@@ -158,19 +159,20 @@ async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
         });
         return render(&ChoicePage { frame, typed: &typed, recipes: matching(text, &typed), others });
     };
-    if let Err(sign_in) = console.must_be_fresh() {
+    if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
     // Restore the input from before the administrator signed in again.
-    let filled =
-        parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok()).unwrap_or_default();
-    form(&console, &chosen, NewAppForm { form: &filled, problems: Problems::default() })
+    let filled = parameter(&query, SAVED_FORM_PARAM)
+        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
+        .unwrap_or_default();
+    form(&console, &chosen, NewAppForm { form: &filled, problems: FieldErrors::default() })
 }
 
 /// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
 fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
     let is_meant = |name: &str, recipe: &Recipe| is_match(typed, &recipe.title, [name, &recipe.about]);
-    let all = all_known().iter().map(|(name, recipe)| (*name, recipe.in_words_of(text)));
+    let all = all_known().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
     let mut found: Vec<_> = all.filter(|(name, recipe)| is_meant(name, recipe)).collect();
     found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
     found
@@ -184,26 +186,26 @@ fn is_match(typed: &str, title: &str, others: [&str; 2]) -> bool {
 }
 
 fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
-    let (frame, is_wrong) = (console.frame(Here::Apps, ""), !typed.problems.is_empty());
+    let (frame, has_errors) = (console.frame(MenuItem::Apps, ""), !typed.problems.is_empty());
     match known(chosen) {
         Some(recipe) => {
-            let recipe = &recipe.in_words_of(&console.app.text);
-            let asked = asked(&console.app.text, recipe);
-            answer(&RecipePage { frame, recipe, known_as: chosen, asked, typed }, is_wrong)
+            let recipe = &recipe.localized(&console.app.text);
+            let asked = recipe_inputs(&console.app.text, recipe);
+            form_response(&RecipePage { frame, recipe, known_as: chosen, asked, typed }, has_errors)
         }
-        None => answer(&OtherPage { frame, typed }, is_wrong),
+        None => form_response(&GenericAppPage { frame, typed }, has_errors),
     }
 }
 
 /// The values that the recipe lets people choose. Group names that are fixed by the app are left out.
-fn asked<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<Asked<'a>> {
-    let questions = recipe.ask.iter().map(|(name, ask)| Asked {
+fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>> {
+    let questions = recipe.ask.iter().map(|(name, ask)| RecipeInput {
         field: format!("chosen-{name}"),
-        label: Words::of(name),
+        label: SafeHtml::escape(name),
         first: ask.default.as_deref().unwrap_or_default(),
-        help: Words::with_code(&ask.about),
+        help: SafeHtml::with_code(&ask.about),
     });
-    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| Asked {
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| RecipeInput {
         field: format!("chosen-{}", role.name),
         label: text.new_app.group_of(&role.name),
         first: &role.group,
@@ -212,47 +214,47 @@ fn asked<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<Asked<'a>> {
     questions.chain(roles).collect()
 }
 
-pub(super) fn answer(page: &impl Template, is_wrong: bool) -> Response {
-    if is_wrong { again(page) } else { render(page) }
+pub(super) fn form_response(page: &impl Template, has_errors: bool) -> Response {
+    if has_errors { reject_form(page) } else { render(page) }
 }
 
 async fn connect(console: Console, request: Request) -> Result<Response, ApiError> {
     let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
     let form_sent = FormFields::parse(&body)?;
-    let chosen = form_sent.get("recipe").filter(|name| known(name).is_some()).unwrap_or(OTHER).to_owned();
-    if let Err(sign_in) = fresh_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
+    let chosen = form_sent.get("recipe").filter(|name| known(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
+    if let Err(sign_in) = require_recent_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
         return Ok(sign_in);
     }
     let connected = match known(&chosen) {
-        Some(recipe) => by_recipe(&console, &chosen, recipe, &form_sent).await,
-        None => of_kind(&console, &form_sent).await,
+        Some(recipe) => register_from_recipe(&console, &chosen, recipe, &form_sent).await,
+        None => register_generic(&console, &form_sent).await,
     };
     Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
 }
 
 /// Registers an app as its recipe says, and makes the groups of its roles.
-async fn by_recipe(
+async fn register_from_recipe(
     console: &Console,
     name: &str,
     recipe: &'static Recipe,
     form: &FormFields,
-) -> Result<Response, Problems> {
+) -> Result<Response, FieldErrors> {
     let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
     let chosen = with_existing_groups(console, recipe, chosen)?;
     let title = form.get("name").unwrap_or(&recipe.title);
     let id = if title == recipe.title { name.to_owned() } else { slug(title) };
     let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(console, form)).collect();
-    let wanted = WantedApp { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
+    let wanted = ConnectRequest { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
-    let profiles = wanted.profiles(&values).map_err(|problem| Problems::of_error(&problem, &[]))?;
-    let ids: Vec<String> = profiles.iter().map(|(suffix, _)| of_suffix(&wanted.id, suffix).0).collect();
+    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::of_error(&problem, &[]))?;
+    let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
     // A recipe with several clients is registered whole, or not at all.
-    must_be_free(console, &ids)?;
-    let wait = Wait::chosen(form.get("wait"));
+    check_ids_unused(console, &ids)?;
+    let wait = Wait::from_form(form.get("wait"));
     let mut last = Receipt::default();
     for (suffix, profile) in profiles {
-        let (id, dot) = of_suffix(&wanted.id, &suffix);
+        let (id, dot) = id_and_prefix(&wanted.id, &suffix);
         let (secret, receipt) = register(console, &id, profile, &wait).await?;
         values.insert(format!("{dot}id"), id);
         values.extend(secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
@@ -262,21 +264,21 @@ async fn by_recipe(
         last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
     last = make_groups(console, form, &wait).await?.unwrap_or(last);
-    Ok(connected(console, &wanted.id, form, values, &last))
+    Ok(connected_page(console, &wanted.id, form, values, &last))
 }
 
 /// Spells the groups of a recipe's roles as the app will receive them, and checks that the missing ones can be created.
-fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) -> Result<Values, Problems> {
+fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) -> Result<Values, FieldErrors> {
     let view = console.view();
     for role in &recipe.role {
         let Some(group) = chosen.get_mut(&role.name) else { continue };
         if !role.fixed {
-            *group = view.meant_group(group).to_owned();
+            *group = view.resolve_group(group).to_owned();
         }
         if view.get::<Group>(group).is_none() {
             let by = if role.fixed { Claimant::Automation } else { Claimant::Administrator };
             let claimed = view.claim_name(Namespace::Groups, group, by);
-            claimed.map_err(|fault| Problems::one("", Refusal::from(fault)))?;
+            claimed.map_err(|fault| FieldErrors::one("", Refusal::from(fault)))?;
         }
     }
     Ok(chosen)
@@ -286,7 +288,7 @@ fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) 
 /// stays in force.
 pub(super) fn rule(console: &Console, form: &FormFields) -> Map<String, Value> {
     let (view, typed) = (console.view(), names(form.get("for").unwrap_or_default()));
-    let groups = Vec::from_iter(typed.into_iter().map(|group| view.meant_group(group)));
+    let groups = Vec::from_iter(typed.into_iter().map(|group| view.resolve_group(group)));
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
 
@@ -303,7 +305,7 @@ pub(super) async fn make_groups(
     console: &Console,
     form: &FormFields,
     wait: &Wait,
-) -> Result<Option<Receipt>, Problems> {
+) -> Result<Option<Receipt>, FieldErrors> {
     let mut last = None;
     for group in names(form.get("for").unwrap_or_default()) {
         let view = console.view();
@@ -317,37 +319,42 @@ pub(super) async fn make_groups(
 }
 
 /// Creates a group, or updates its fields. Returns the receipt if the group is new.
-async fn make_group(console: &Console, group: &str, fields: Value, wait: &Wait) -> Result<Option<Receipt>, Problems> {
-    let is_there = console.view().get::<Group>(group).is_some();
-    let made = console.change(EditGroup { name: group.to_owned(), fields }, wait).await;
-    let (_, receipt) = made.map_err(|error| Problems::of_error(&error.message, &[]))?;
-    Ok((!is_there).then_some(receipt))
+async fn make_group(
+    console: &Console,
+    group: &str,
+    fields: Value,
+    wait: &Wait,
+) -> Result<Option<Receipt>, FieldErrors> {
+    let exists = console.view().get::<Group>(group).is_some();
+    let result = console.change(EditGroup { name: group.to_owned(), fields }, wait).await;
+    let (_, receipt) = result.map_err(|error| FieldErrors::of_error(&error.message, &[]))?;
+    Ok((!exists).then_some(receipt))
 }
 
 /// Registers an app without a recipe, with the usual settings for its kind.
-async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Problems> {
+async fn register_generic(console: &Console, form: &FormFields) -> Result<Response, FieldErrors> {
     let text = &console.app.text.new_app;
     let kind = form
         .get("kind")
         .and_then(AppKind::parse)
         .filter(|kind| AppKind::OAUTH.contains(kind))
         .unwrap_or(AppKind::Web);
-    let mut problems = Problems::default();
+    let mut problems = FieldErrors::default();
     let name = form.get("name").unwrap_or_default();
     if slug(name).is_empty() {
         problems.add("name", text.no_name().plain());
     }
-    let back: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
-    let comes_back = matches!(kind, AppKind::Web | AppKind::Public);
-    if comes_back && back.is_empty() {
+    let uris: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
+    let redirects = matches!(kind, AppKind::Web | AppKind::Public);
+    if redirects && uris.is_empty() {
         problems.add("redirect_uris", text.no_way_back().plain());
     }
     if !problems.is_empty() {
         return Err(problems);
     }
     let mut profile = Map::from_iter([("client_name".to_owned(), json!(name))]);
-    if comes_back {
-        profile.insert("redirect_uris".into(), json!(back));
+    if redirects {
+        profile.insert("redirect_uris".into(), json!(uris));
     }
     if matches!(kind, AppKind::Public | AppKind::Device) {
         profile.insert("token_endpoint_auth_method".into(), json!("none"));
@@ -358,19 +365,19 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
         AppKind::Web | AppKind::Public | AppKind::Protocol(_) => {}
     }
     profile.extend(rule(console, form));
-    let (id, wait) = (slug(name), Wait::chosen(form.get("wait")));
+    let (id, wait) = (slug(name), Wait::from_form(form.get("wait")));
     let mut values = common_values(&console.app, &[]);
     with_defaults(&mut profile, &values);
-    must_be_free(console, std::slice::from_ref(&id))?;
+    check_ids_unused(console, std::slice::from_ref(&id))?;
     let (secret, receipt) = register(console, &id, profile, &wait).await?;
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected(console, &id, form, values, &receipt))
+    Ok(connected_page(console, &id, form, values, &receipt))
 }
 
 /// The page with the settings of an app that was just registered.
-pub(super) fn connected(
+pub(super) fn connected_page(
     console: &Console,
     id: &str,
     form: &FormFields,
@@ -378,18 +385,18 @@ pub(super) fn connected(
     receipt: &Receipt,
 ) -> Response {
     let view = console.view();
-    let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
+    let Some(client) = view.get::<Client>(id) else { return super::settings::app_not_found(console) };
     let has_inherited_rule = rule(console, form).is_empty()
         && !view.app_rules(id).is_empty()
         && !AccessSummary::of(&view, id).is_recipe_default();
     let shown =
         SettingsSource { id, client, values, occasion: Occasion::Connected, notes: Vec::new(), has_inherited_rule };
-    show(console, &view, shown, &saved(&view, receipt))
+    show(console, &view, shown, &saved_query(&view, receipt))
 }
 
-/// Where people open the app.
-fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, Problems> {
-    let mut problems = Problems::default();
+/// Reads from the form the URLs at which users open the app.
+fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, FieldErrors> {
+    let mut problems = FieldErrors::default();
     let typed = form.get("address").unwrap_or_default().split_whitespace();
     let addresses: Result<Vec<String>, String> = typed.map(origin).collect();
     match addresses {
@@ -402,8 +409,8 @@ fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Ve
 }
 
 /// Reads the values chosen for a recipe's roles and questions from the form.
-fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, Problems> {
-    let (mut chosen, mut problems) = (recipe.usual(), Problems::default());
+fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, FieldErrors> {
+    let (mut chosen, mut problems) = (recipe.default_values(), FieldErrors::default());
     let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
     for name in roles.chain(recipe.ask.keys()) {
         let typed = form.get(&format!("chosen-{name}")).map(str::trim).filter(|typed| !typed.is_empty());
@@ -415,10 +422,10 @@ fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Valu
     if problems.is_empty() { Ok(chosen) } else { Err(problems) }
 }
 
-pub(super) fn must_be_free(console: &Console, ids: &[String]) -> Result<(), Problems> {
+pub(super) fn check_ids_unused(console: &Console, ids: &[String]) -> Result<(), FieldErrors> {
     let view = console.view();
     let Some(taken) = ids.iter().find(|id| view.get::<Client>(id).is_some()) else { return Ok(()) };
-    let mut problems = Problems::default();
+    let mut problems = FieldErrors::default();
     problems.add("name", console.app.text.new_app.exists(taken).plain());
     Err(problems)
 }
@@ -429,9 +436,9 @@ async fn register(
     id: &str,
     profile: Map<String, Value>,
     wait: &Wait,
-) -> Result<(Option<Zeroizing<String>>, Receipt), Problems> {
+) -> Result<(Option<Zeroizing<String>>, Receipt), FieldErrors> {
     let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
-    create(console, id, profile, wait).await.map_err(|message| Problems::of_error(&message, &fields))
+    create(console, id, profile, wait).await.map_err(|message| FieldErrors::of_error(&message, &fields))
 }
 
 /// Registers a client in the same way as `POST /api/admin/clients`.
@@ -443,11 +450,12 @@ pub(super) async fn create(
 ) -> Result<(Option<Zeroizing<String>>, Receipt), String> {
     profile.insert("client_id".into(), json!(id));
     let mut profile = Value::Object(profile);
-    let question = Given::take(&mut profile).and_then(|given| Ok(CreateGiven(new_client(&profile)?, given)));
-    let made = match question.map_err(|wrong| ApiError::from(Refusal::from(wrong))) {
+    let question =
+        ClientOptions::take(&mut profile).and_then(|given| Ok(CreateClientWithOptions(new_client(&profile)?, given)));
+    let result = match question.map_err(|wrong| ApiError::from(Refusal::from(wrong))) {
         Ok(question) => console.change(question, wait).await,
         Err(error) => Err(error),
     };
-    let (Created { secret, .. }, receipt) = made.map_err(|error| error.message)?;
+    let (NewClientCredentials { secret, .. }, receipt) = result.map_err(|error| error.message)?;
     Ok((secret, receipt))
 }

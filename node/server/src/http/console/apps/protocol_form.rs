@@ -8,11 +8,11 @@ use symbolon_core::apps::{has_field, protocol_fields};
 use symbolon_core::state::{AppProtocol, Client, schema_of};
 
 use super::access::names;
-use super::new::Problems;
+use super::new::FieldErrors;
 use crate::config::decode_text;
 use crate::http::edit_form::{EMPTY_LIST, FieldKind, Snapshot};
 use crate::http::middleware::read::FormFields;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::Recipe;
 use crate::recipes::protocols::{self, METADATA_FIELD};
 use crate::saml::REQUESTED_FIELDS;
@@ -35,8 +35,8 @@ enum Control {
 /// A form field, which has the name of its profile field.
 struct Input {
     name: &'static str,
-    label: Words<'static>,
-    help: Words<'static>,
+    label: SafeHtml<'static>,
+    help: SafeHtml<'static>,
     control: Control,
     /// The field's text. For a checkbox, it is empty unless the box is checked.
     value: String,
@@ -50,7 +50,7 @@ struct InputsPart<'a> {
     inputs: &'a [Input],
     metadata: Option<&'a str>,
     warnings: &'a [String],
-    problems: &'a Problems,
+    problems: &'a FieldErrors,
 }
 
 /// A form with some of the fields of an app.
@@ -81,7 +81,7 @@ impl ProtocolForm {
         let mut form = ProtocolForm::with(text, AppProtocol::Saml, &fields, &Value::Null);
         for (input, parameter) in form.inputs.iter_mut().zip(recipe.ask.values()) {
             let example = parameter.example.as_deref().unwrap_or_default();
-            input.help = Words::with_code(&format!("`{example}` ({})", text.say(&parameter.about)));
+            input.help = SafeHtml::with_code(&format!("`{example}` ({})", text.say(&parameter.about)));
         }
         ProtocolForm { metadata: None, ..form }
     }
@@ -107,7 +107,7 @@ impl ProtocolForm {
             let property = &schema["properties"][name];
             let (label, help) = wording(text, protocol, name, property);
             let (label, help) = (label.into_owned(), help.into_owned());
-            Input { name, label, help, control: Control::of(property), value: shown(&profile[name]) }
+            Input { name, label, help, control: Control::of(property), value: display_value(&profile[name]) }
         };
         let metadata = (protocol == AppProtocol::Saml).then(String::new);
         ProtocolForm {
@@ -120,7 +120,11 @@ impl ProtocolForm {
 
     /// Takes the submitted values. Returns the profile fields that differ from the former ones, with `null` for those
     /// that were cleared. Metadata, uploaded or pasted, provides the fields that were not changed by hand.
-    pub(super) fn submit(&mut self, form: &FormFields, file: Option<&Bytes>) -> Result<Map<String, Value>, Problems> {
+    pub(super) fn submit(
+        &mut self,
+        form: &FormFields,
+        file: Option<&Bytes>,
+    ) -> Result<Map<String, Value>, FieldErrors> {
         let (mut changed, mut problem) = (Map::new(), None);
         for input in &mut self.inputs {
             let typed = input.control.normalized(form.get(input.name).unwrap_or_default());
@@ -128,7 +132,7 @@ impl ProtocolForm {
                 input.value = typed;
                 match input.parsed() {
                     Ok(value) => drop(changed.insert(input.name.to_owned(), value)),
-                    Err(message) => problem = Some(Problems::one(input.name, message)),
+                    Err(message) => problem = Some(FieldErrors::one(input.name, message)),
                 }
             }
         }
@@ -139,7 +143,7 @@ impl ProtocolForm {
                 true => Ok(()),
                 false => protocols::merge_metadata(&mut changed, &document, &self.stored),
             });
-            problem = imported.err().map(|message| Problems::one(METADATA_FIELD, message)).or(problem);
+            problem = imported.err().map(|message| FieldErrors::one(METADATA_FIELD, message)).or(problem);
         }
         problem.map_or(Ok(changed), Err)
     }
@@ -163,14 +167,14 @@ impl ProtocolForm {
     }
 
     /// Assigns an error to the field that its message names.
-    pub(super) fn problems(&self, message: &str) -> Problems {
+    pub(super) fn problems(&self, message: &str) -> FieldErrors {
         let own = self.names().map(|name| (name, name));
         let common = [("client_name", "name"), ("client_id", "name")];
-        Problems::of_error(message, &Vec::from_iter(own.chain(common)))
+        FieldErrors::of_error(message, &Vec::from_iter(own.chain(common)))
     }
 
     /// The fields as HTML.
-    pub(super) fn part<'a>(&'a self, text: &'a Texts, problems: &'a Problems) -> impl std::fmt::Display + 'a {
+    pub(super) fn part<'a>(&'a self, text: &'a Texts, problems: &'a FieldErrors) -> impl std::fmt::Display + 'a {
         InputsPart {
             text,
             inputs: &self.inputs,
@@ -193,11 +197,11 @@ impl Control {
         }
     }
 
-    /// Submitted text in the form that [`shown`] produces.
+    /// Submitted text in the form that [`display_value`] produces.
     fn normalized(self, typed: &str) -> String {
         match self {
             Control::Lines => names(typed).join("\n"),
-            Control::Checkbox => shown(&json!(!typed.is_empty())),
+            Control::Checkbox => display_value(&json!(!typed.is_empty())),
             Control::Text | Control::Number | Control::Json => typed.trim().to_owned(),
         }
     }
@@ -220,27 +224,35 @@ impl Input {
 }
 
 /// A profile value as the text of its control.
-fn shown(value: &Value) -> String {
+fn display_value(value: &Value) -> String {
     match value {
         Value::Null | Value::Bool(false) => String::new(),
         Value::String(text) => text.clone(),
         Value::Array(items) if items.is_empty() => EMPTY_LIST.to_owned(),
-        Value::Array(items) => Vec::from_iter(items.iter().map(shown)).join("\n"),
+        Value::Array(items) => Vec::from_iter(items.iter().map(display_value)).join("\n"),
         other => other.to_string(),
     }
 }
 
 /// The label and the help text of a field. A field without its own texts gets the API's name and description.
-fn wording<'a>(texts: &'a Texts, protocol: AppProtocol, field: &str, property: &Value) -> (Words<'a>, Words<'a>) {
+fn wording<'a>(
+    texts: &'a Texts,
+    protocol: AppProtocol,
+    field: &str,
+    property: &Value,
+) -> (SafeHtml<'a>, SafeHtml<'a>) {
     if protocol == AppProtocol::Saml && field == "client_uri" {
         return (texts.app_fields.home(), texts.app_fields.saml_home_help());
     }
     let description = property["description"].as_str().unwrap_or_default();
-    field_texts(texts, field).unwrap_or_else(|| (Words::of(field), Words::with_code(description)))
+    field_texts(texts, field).unwrap_or_else(|| (SafeHtml::escape(field), SafeHtml::with_code(description)))
 }
 
 /// The label and the help text of a field, if it has its own.
-pub(in crate::http::console) fn field_texts<'a>(texts: &'a Texts, field: &str) -> Option<(Words<'a>, Words<'a>)> {
+pub(in crate::http::console) fn field_texts<'a>(
+    texts: &'a Texts,
+    field: &str,
+) -> Option<(SafeHtml<'a>, SafeHtml<'a>)> {
     let text = &texts.app_fields;
     Some(match field {
         "origins" => (text.origins(), text.origins_help()),

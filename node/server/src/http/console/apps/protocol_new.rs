@@ -7,19 +7,21 @@ use axum::response::Response;
 use serde_json::{Map, Value};
 use symbolon_core::state::AppProtocol;
 
-use super::new::{NewAppForm, Problems, answer, connected, create, make_groups, must_be_free, rule};
+use super::new::{
+    FieldErrors, NewAppForm, check_ids_unused, connected_page, create, form_response, make_groups, rule,
+};
 use super::protocol_form::ProtocolForm;
 use super::settings::common_values;
-use super::{AppIcon, AppKind, Console, Frame, Here};
+use super::{AppIcon, AppKind, Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::parameter;
-use crate::http::console::people::{TYPED, fresh_with};
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::go;
+use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
+use crate::http::login::sign_in_pages::see_other;
 use crate::http::middleware::read::{self, FormFields, Wait};
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::connect::slug;
 use crate::recipes::protocols::{AppRequest, NewApp, ProtocolRecipe, all_recipes, find_recipe, saml_recipes};
-use crate::recipes::wanted::slug;
 
 const PATH: &str = "/ui/apps/new/protocol";
 
@@ -104,7 +106,7 @@ struct ProtocolPage<'a> {
 }
 
 impl ProtocolPage<'_> {
-    fn title(&self) -> Words<'_> {
+    fn title(&self) -> SafeHtml<'_> {
         match &self.choice.recipe {
             Some(recipe) => self.frame.text.new_app.connect(recipe.title),
             None => self.choice.kind().label(&self.frame.text),
@@ -115,32 +117,36 @@ impl ProtocolPage<'_> {
 /// Shows the form. The next page may show a secret, so this requires a fresh sign-in.
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let Some(choice) = ProtocolChoice::parse(&query) else { return go(&console.app.site().at("/ui/apps/new")) };
-    if let Err(sign_in) = console.must_be_fresh() {
+    let Some(choice) = ProtocolChoice::parse(&query) else {
+        return see_other(&console.app.site().at("/ui/apps/new"));
+    };
+    if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
     // Restore the input from before the administrator signed in again. Its errors appear when it is submitted.
-    let form = parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok()).unwrap_or_default();
+    let form = parameter(&query, SAVED_FORM_PARAM)
+        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
+        .unwrap_or_default();
     let mut fields = choice.form(&console.app.text);
     fields.submit(&form, None).ok();
-    page(&console, &choice, &fields, NewAppForm { form: &form, problems: Problems::default() })
+    page(&console, &choice, &fields, NewAppForm { form: &form, problems: FieldErrors::default() })
 }
 
 fn page(console: &Console, choice: &ProtocolChoice, fields: &ProtocolForm, typed: NewAppForm<'_>) -> Response {
     let is_wrong = !typed.problems.is_empty();
-    answer(&ProtocolPage { frame: console.frame(Here::Apps, ""), choice, fields, typed }, is_wrong)
+    form_response(&ProtocolPage { frame: console.frame(MenuItem::Apps, ""), choice, fields, typed }, is_wrong)
 }
 
 async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -> Result<Response, ApiError> {
     let Some(choice) = ProtocolChoice::parse(&query.unwrap_or_default()) else {
-        return Ok(go(&console.app.site().at("/ui/apps/new")));
+        return Ok(see_other(&console.app.site().at("/ui/apps/new")));
     };
     let (form, file) = read::upload(request).await?;
     let mut fields = choice.form(&console.app.text);
     // Metadata is too long for a URL, so it is not kept across a sign-in.
     let kept = fields.names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
     let kept = serde_urlencoded::to_string(Vec::from_iter(kept)).unwrap_or_default();
-    if let Err(sign_in) = fresh_with(&console, &choice.path(), kept.as_bytes()) {
+    if let Err(sign_in) = require_recent_with(&console, &choice.path(), kept.as_bytes()) {
         return Ok(sign_in);
     }
     Ok(match add(&console, &choice, &mut fields, (&form, file.as_ref())).await {
@@ -157,7 +163,7 @@ async fn add(
     choice: &ProtocolChoice,
     fields: &mut ProtocolForm,
     (form, file): (&FormFields, Option<&Bytes>),
-) -> Result<Response, Problems> {
+) -> Result<Response, FieldErrors> {
     let typed = fields.submit(form, file)?;
     let title = form.get("name").unwrap_or(choice.title()).trim();
     let id = match &choice.recipe {
@@ -165,21 +171,21 @@ async fn add(
         Some(_) | None => slug(title),
     };
     if id.is_empty() {
-        return Err(Problems::one("name", console.app.text.new_app.no_name().plain()));
+        return Err(FieldErrors::one("name", console.app.text.new_app.no_name().plain()));
     }
     if choice.protocol == AppProtocol::ForwardAuth && !typed.contains_key("origins") {
-        return Err(Problems::one("origins", console.app.text.new_app.needed().plain()));
+        return Err(FieldErrors::one("origins", console.app.text.new_app.needed().plain()));
     }
     let profile = profile(choice, (&id, title), typed.into_iter().chain(rule(console, form)).collect());
     let profile = profile.map_err(|message| fields.problems(&message))?;
-    must_be_free(console, std::slice::from_ref(&id))?;
-    let wait = Wait::chosen(form.get("wait"));
+    check_ids_unused(console, std::slice::from_ref(&id))?;
+    let wait = Wait::from_form(form.get("wait"));
     let (secret, receipt) =
         create(console, &id, profile, &wait).await.map_err(|message| fields.problems(&message))?;
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     let mut values = common_values(&console.app, &[]);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected(console, &id, form, values, &receipt))
+    Ok(connected_page(console, &id, form, values, &receipt))
 }
 
 /// The profile for these fields. The origins are passed as addresses, as they are on the command line.

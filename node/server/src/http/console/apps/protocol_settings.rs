@@ -5,7 +5,7 @@ use symbolon_core::state::View;
 use super::Console;
 use super::settings::{Occasion, SettingsSource, SetupMethod};
 use crate::http::apps::connection;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::FilledSetting;
 use crate::recipes::protocols::{self, Connection, Format, ProtocolSetup};
 
@@ -23,7 +23,7 @@ pub(super) struct ProtocolSettings {
     /// The links to all formats, unless there is only one, or `methods` has them all.
     pub(super) links: Vec<FormatLink>,
     /// What the operator must do before the settings can work.
-    pub(super) prerequisite: Option<Words<'static>>,
+    pub(super) prerequisite: Option<SafeHtml<'static>>,
 }
 
 impl ProtocolSettings {
@@ -47,7 +47,7 @@ impl ProtocolSettings {
         };
         let has_links = !shows_secret && setup.formats().len() > 1;
         let links = setup.formats().iter().filter(|_| has_links).map(link).collect();
-        let prerequisite = setup.prerequisite(&connection).map(|sentence| Words::with_code(&text.say(sentence)));
+        let prerequisite = setup.prerequisite(&connection).map(|sentence| SafeHtml::with_code(&text.say(sentence)));
         Some(ProtocolSettings { methods: methods.collect(), links, prerequisite })
     }
 }
@@ -63,7 +63,7 @@ fn method(
         let labels = filled.fields.iter_mut().map(|(label, _)| label);
         labels.chain([&mut filled.place]).for_each(|label| *label = text.say(label).into_owned());
     };
-    let words = |sentence: &str| Words::with_code(&text.say(sentence));
+    let words = |sentence: &str| SafeHtml::with_code(&text.say(sentence));
     let (mut settings, problem) = match setup.settings(connection, format.name) {
         Ok(settings) => (settings, None),
         Err(problem) => (Vec::new(), Some(words(&problem))),

@@ -5,40 +5,40 @@ use axum::extract::RawQuery;
 use axum::response::Response;
 use hyper::StatusCode;
 use serde_json::{Value, json};
-use symbolon_core::ask::Receipt;
 use symbolon_core::oauth;
+use symbolon_core::request::Receipt;
 use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 use symbolon_core::time::Wall;
 
-use super::of_group::closed_roles;
+use super::group_apps::closed_roles;
+use super::launch_url::{is_loopback, segment, start_url};
 use super::protocol_settings::{FormatLink, ProtocolSettings};
-use super::start::{is_loopback, segment, start_of};
-use super::tested::Verification;
-use super::{Console, Frame, Here, access};
+use super::verification::Verification;
+use super::{Console, Frame, MenuItem, access};
 use crate::http::App;
 use crate::http::apps::private_ca;
-use crate::http::console::held::confirmation_query;
-use crate::http::console::line::url_safe;
-use crate::http::console::people::why;
+use crate::http::console::audit_format::url_safe;
+use crate::http::console::replication_status::confirmation_query;
 use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::users::why;
 use crate::http::console::{address, parameter};
-use crate::http::login::people::{render, tell};
-use crate::http::middleware::read::Named;
-use crate::http::ops::authority;
-use crate::i18n::{Texts, Words};
-use crate::recipes::values::{self, NO_SECRET, general, left_out, random};
-use crate::recipes::{EMAIL_VERIFIED, FilledSetting, Filling, Recipe, Role, Values, known, lacks_claim};
+use crate::http::login::sign_in_pages::{message_page, render};
+use crate::http::middleware::read::PathParams;
+use crate::http::ops::ca_certificate;
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::values::{self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random};
+use crate::recipes::{EMAIL_VERIFIED, FilledSetting, Recipe, RenderContext, Role, Values, known, lacks_claim};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/settings", get(again, Need::VIEW))
+    Routes::new().route("/ui/apps/{id}/settings", get(show_again, Need::VIEW))
 }
 
-/// Why somebody sees the settings.
+/// The reason why the settings are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
     /// The app was registered just now.
     Connected,
-    /// It has another secret.
+    /// The app's secret has just been rotated.
     NewSecret,
     /// The settings are shown again, with a placeholder for the secret, which is shown only once.
     Again,
@@ -62,14 +62,14 @@ struct SettingsPage<'a> {
     /// The alternative ways to configure the app, the usual one first.
     ways: Vec<SetupMethod>,
     /// What the operator must do before the settings can work.
-    prerequisite: Option<Words<'a>>,
+    prerequisite: Option<SafeHtml<'a>>,
     /// Why the app cannot sign anybody in with these settings.
-    obstacle: Option<Words<'a>>,
+    obstacle: Option<SafeHtml<'a>>,
     /// Says that the reader cannot try the app, since they may not use it.
-    not_for_reader: Option<Words<'a>>,
-    notes: Vec<Words<'a>>,
+    not_for_reader: Option<SafeHtml<'a>>,
+    notes: Vec<SafeHtml<'a>>,
     /// A short description of who may use the app.
-    access: Words<'a>,
+    access: SafeHtml<'a>,
     has_inherited_rule: bool,
     start: Option<String>,
     since: Wall,
@@ -82,20 +82,20 @@ pub(super) struct SetupMethod {
     pub(super) title: Option<String>,
     pub(super) settings: Vec<SettingRow>,
     /// Why the settings are not available in this format.
-    pub(super) problem: Option<Words<'static>>,
-    pub(super) notes: Vec<Words<'static>>,
+    pub(super) problem: Option<SafeHtml<'static>>,
+    pub(super) notes: Vec<SafeHtml<'static>>,
 }
 
 /// One setting with its place on the page.
 pub(super) struct SettingRow {
     id: String,
-    place: Words<'static>,
+    place: SafeHtml<'static>,
     filled: FilledSetting,
 }
 
 impl SettingsPage<'_> {
     /// The words that introduce an alternative way to configure the app.
-    fn or_as(&self, way: &SetupMethod) -> Words<'_> {
+    fn or_as(&self, way: &SetupMethod) -> SafeHtml<'_> {
         let text = &self.frame.text.app_settings;
         if let Some(title) = &way.title {
             return text.or_as_format(title);
@@ -113,7 +113,7 @@ impl SetupMethod {
     pub(super) fn new(number: usize, name: &str, settings: Vec<FilledSetting>) -> SetupMethod {
         let numbered = settings.into_iter().enumerate();
         let setting = |(at, filled): (usize, FilledSetting)| {
-            let (id, place) = (format!("setting-{number}-{at}"), Words::with_code(&filled.place));
+            let (id, place) = (format!("setting-{number}-{at}"), SafeHtml::with_code(&filled.place));
             SettingRow { id, place, filled }
         };
         let settings = numbered.map(setting).collect();
@@ -128,7 +128,7 @@ pub(super) struct SettingsSource<'a> {
     pub(super) values: Values,
     pub(super) occasion: Occasion,
     /// Additional notes to show with the settings.
-    pub(super) notes: Vec<Words<'a>>,
+    pub(super) notes: Vec<SafeHtml<'a>>,
     /// Whether the form named no groups, and the access rule of a deleted app with this client ID applies.
     pub(super) has_inherited_rule: bool,
 }
@@ -154,13 +154,13 @@ pub(super) fn values_of(app: &App, id: &str, client: &Client) -> Values {
     }
     values.extend([("id".to_owned(), id.to_owned())]);
     if client.auth_method.has_secret() {
-        values.insert("secret".into(), NO_SECRET.into());
+        values.insert("secret".into(), SECRET_PLACEHOLDER.into());
     }
     if let Some(recipe) = recipe_of(client) {
-        values.extend(recipe.usual());
+        values.extend(recipe.default_values());
         let chosen = client.recipe.clone().unwrap_or_default();
         values.extend(chosen.into_iter().filter(|(name, _)| !["recipe", "address"].contains(&&**name)));
-        values.extend(values::shown_once(recipe, id));
+        values.extend(values::redacted_values(recipe, id));
     }
     values
 }
@@ -169,9 +169,9 @@ pub(super) fn recipe_of(client: &Client) -> Option<&'static Recipe> {
     known(client.recipe.as_ref()?.get("recipe")?)
 }
 
-async fn again(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+async fn show_again(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     let values = values_of(&console.app, &id, client);
     let shown = SettingsSource {
         id: &id,
@@ -185,23 +185,24 @@ async fn again(console: Console, Named(id): Named, RawQuery(query): RawQuery) ->
 }
 
 /// The error page for an app that does not exist.
-pub(super) fn none(console: &Console) -> Response {
+pub(super) fn app_not_found(console: &Console) -> Response {
     let (site, text) = (console.app.site(), &console.app.text.one_app);
     let lead = text.gone_lead(site.at("/ui/apps"));
-    tell(site, StatusCode::NOT_FOUND, (text.gone(), lead))
+    message_page(site, StatusCode::NOT_FOUND, (text.gone(), lead))
 }
 
 /// The query string that makes a page show which nodes hold a change.
-pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
+pub(super) fn saved_query(view: &View, receipt: &Receipt) -> String {
     confirmation_query(view, "saved", receipt)
 }
 
 /// The ways to configure an OAuth client.
-fn oauth_ways(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> {
+fn oauth_methods(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> {
     let SettingsSource { client, values, occasion, .. } = source;
     let draw = (*occasion == Occasion::Connected).then_some(random as fn() -> String);
-    let filling = Filling { values: values.clone(), way: None, draw, has_private_ca: values.contains_key("ca") };
-    let ways = recipe_of(client).and_then(|recipe| ways(&recipe.in_words_of(text), &filling).ok());
+    let filling =
+        RenderContext { values: values.clone(), way: None, draw, has_private_ca: values.contains_key("ca") };
+    let ways = recipe_of(client).and_then(|recipe| setup_methods(&recipe.localized(text), &filling).ok());
     ways.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![as_registered(text, values, client)])])
 }
 
@@ -211,20 +212,20 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
     let (mut ways, formats, prerequisite) =
         match ProtocolSettings::of(console, view, &shown, &parameter(query, "as").unwrap_or_default()) {
             Some(ProtocolSettings { methods, links, prerequisite }) => (methods, links, prerequisite),
-            None => (oauth_ways(&app.text, &shown), Vec::new(), None),
+            None => (oauth_methods(&app.text, &shown), Vec::new(), None),
         };
     let SettingsSource { id, client, values, occasion, mut notes, has_inherited_rule } = shown;
     notes.extend(std::mem::take(&mut ways[0].notes));
     notes.extend(notes_of(&app.text, (id, client), &values, &view.config.issuer));
-    notes.extend(lacks(console, client));
+    notes.extend(missing_claim_warnings(console, client));
     notes
         .extend(closed_roles(view, id, client).map(|(roles, groups)| app.text.app_access.closed_role(roles, groups)));
     let issuer = view.config.issuer.as_str();
-    let is_far = is_loopback(issuer) && values.get("address").is_some_and(|address| !is_loopback(address));
-    let mut obstacle = is_far.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
+    let is_unreachable = is_loopback(issuer) && values.get("address").is_some_and(|address| !is_loopback(address));
+    let mut obstacle = is_unreachable.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
     let reader = &console.session.user;
     let mut not_for_reader =
-        view.may_use(reader, id).is_err_and(|barred| barred != DenialReason::NoSecondFactor).then(|| {
+        view.may_use(reader, id).is_err_and(|denial| denial != DenialReason::NoSecondFactor).then(|| {
             let why = format!("{}?app={}", why::page_of(reader), url_safe(id));
             app.text.app_settings.not_you(&client.name, app.site().at(&why))
         });
@@ -237,12 +238,12 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
             .for_each(|words| *words = words.in_new_tab());
     }
     let usual: Vec<FilledSetting> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
-    let beside = left_out(&values, &usual);
+    let beside = omitted_secrets(&values, &usual);
     let app_page = format!("/ui/apps/{}", segment(id));
     let has_secret = client.auth_method.has_secret();
     let secret_page = has_secret.then(|| console.app.site().at(&format!("{app_page}/secret")));
     let page = SettingsPage {
-        frame: console.frame(Here::Apps, query),
+        frame: console.frame(MenuItem::Apps, query),
         app: &segment(id),
         name: &client.name,
         occasion,
@@ -258,18 +259,18 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
         notes,
         access: access::AccessSummary::of(view, id).in_words(&app.text),
         has_inherited_rule,
-        start: start_of(id, client, &view.issuer_for(client)),
+        start: start_url(id, client, &view.issuer_for(client)),
         since: app.now(),
     };
     render(&page)
 }
 
 /// Additional notes for the administrator who connects the app.
-fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values, issuer: &str) -> Vec<Words<'a>> {
-    let recipe = recipe_of(client).map(|recipe| recipe.in_words_of(text));
+fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values, issuer: &str) -> Vec<SafeHtml<'a>> {
+    let recipe = recipe_of(client).map(|recipe| recipe.localized(text));
     let (text, mut notes) = (&text.app_settings, Vec::new());
     if let Some(recipe) = recipe {
-        notes.extend(recipe.notes(values).iter().map(|note| Words::with_code(note)));
+        notes.extend(recipe.notes(values).iter().map(|note| SafeHtml::with_code(note)));
         let member = |role: &Role| Some(text.role(values.get(&role.name)?, &role.about));
         notes.extend(recipe.role.iter().filter_map(member));
         notes.extend(recipe.needs.iter().map(|claim| match claim.as_str() {
@@ -281,13 +282,13 @@ fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values,
     }
     // A SAML app is reached only through the browser.
     if values.contains_key("ca") && client.protocol() != AppProtocol::Saml {
-        notes.push(text.private_authority(format!("{issuer}{}", authority::PATH)));
+        notes.push(text.private_authority(format!("{issuer}{}", ca_certificate::PATH)));
     }
     notes
 }
 
 /// Warnings about claims that the app needs and that the reader's own profile lacks.
-pub(super) fn lacks(console: &Console, client: &Client) -> Vec<Words<'static>> {
+pub(super) fn missing_claim_warnings(console: &Console, client: &Client) -> Vec<SafeHtml<'static>> {
     let (view, name) = (console.view(), &console.session.user);
     let profile = view.user(name).map_or(Value::Null, |user| json!(user.profile));
     let page = console.app.site().at(&format!("/ui/people/{}/edit", url_safe(name)));
@@ -299,18 +300,18 @@ pub(super) fn lacks(console: &Console, client: &Client) -> Vec<Words<'static>> {
 /// The settings of an app without a recipe.
 fn as_registered(text: &Texts, values: &Values, client: &Client) -> FilledSetting {
     let profile: Value = json!(client);
-    let mut filled = general(values, &profile);
+    let mut filled = generic_settings(values, &profile);
     let labels = filled.fields.iter_mut().map(|(label, _)| label);
     labels.chain([&mut filled.place]).for_each(|label| *label = text.say(label).into_owned());
     filled
 }
 
 /// All ways to configure the app. The one that the command prints comes first.
-fn ways(recipe: &Recipe, filling: &Filling) -> Result<Vec<SetupMethod>, String> {
+fn setup_methods(recipe: &Recipe, filling: &RenderContext) -> Result<Vec<SetupMethod>, String> {
     let usual = recipe.usual_way().unwrap_or_default();
     let mut ways = vec![SetupMethod::new(0, usual, recipe.settings(filling)?)];
     for name in recipe.ways().into_iter().filter(|name| *name != usual) {
-        let filling = Filling { way: Some(name.to_owned()), ..filling.clone() };
+        let filling = RenderContext { way: Some(name.to_owned()), ..filling.clone() };
         ways.push(SetupMethod::new(ways.len(), name, recipe.settings(&filling)?));
     }
     Ok(ways)

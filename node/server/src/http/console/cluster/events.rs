@@ -14,14 +14,14 @@ use tokio::sync::watch;
 
 use super::event;
 use crate::http::console::Console;
+use crate::http::console::chunked_body::ChunkSource;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::console::steps::Steps;
 use crate::http::login::session::open;
-use crate::http::pages::Pages;
+use crate::http::pages::PageContext;
 use crate::runtime::shutdown::stopped;
 
 /// How often an open event stream checks that its reader is still authorized.
-const JUDGED_EVERY_MS: u64 = 1_000;
+const REAUTHORIZE_MS: u64 = 1_000;
 /// Proxies such as nginx buffer a response until it is complete, unless this header turns that off.
 const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
@@ -33,38 +33,38 @@ pub(super) fn routes() -> Routes {
 async fn events(reader: Result<Console, Response>, from: ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
     let body = match reader {
         Ok(console) => Watcher::new(&console.app, from, &headers).into_body(),
-        Err(_) => Body::from(over()),
+        Err(_) => Body::from(closing_event()),
     };
-    let told = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store"), (UNBUFFERED, "no")];
-    (told, body).into_response()
+    let response_headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store"), (UNBUFFERED, "no")];
+    (response_headers, body).into_response()
 }
 
-fn over() -> Bytes {
+fn closing_event() -> Bytes {
     event("over", "").into()
 }
 
-/// Somebody who watches.
+/// The state of one browser's event stream.
 struct Watcher {
-    app: Pages,
+    app: PageContext,
     /// The reader's cookies and network address.
     headers: HeaderMap,
     address: String,
-    looks: watch::Receiver<u64>,
+    samples: watch::Receiver<u64>,
     /// The number of the last sample that was sent to the reader.
     seen: Option<u64>,
-    judged: Tick,
+    authorized_at: Tick,
     is_over: bool,
 }
 
 impl Watcher {
-    fn new(app: &Pages, ConnectInfo(from): ConnectInfo<SocketAddr>, headers: &HeaderMap) -> Watcher {
+    fn new(app: &PageContext, ConnectInfo(from): ConnectInfo<SocketAddr>, headers: &HeaderMap) -> Watcher {
         let cookies = headers.get_all(COOKIE).iter().map(|value| (COOKIE, value.clone()));
         Watcher {
             headers: cookies.collect(),
             address: from.ip().to_string(),
-            looks: app.watch.looks.subscribe(),
+            samples: app.monitor.samples.subscribe(),
             seen: None,
-            judged: app.clock.now().tick,
+            authorized_at: app.clock.now().tick,
             is_over: false,
             app: app.clone(),
         }
@@ -73,37 +73,37 @@ impl Watcher {
     /// Whether the reader is still signed in as an administrator.
     async fn may_watch(&mut self) -> bool {
         let now = self.app.clock.now().tick;
-        if now.0 < self.judged.0 + JUDGED_EVERY_MS {
+        if now.0 < self.authorized_at.0 + REAUTHORIZE_MS {
             return true;
         }
-        self.judged = now;
+        self.authorized_at = now;
         let session = open(&self.app, &self.headers, self.address.clone()).await;
         session.is_ok_and(|session| self.app.handle.view().is_admin(&session.user))
     }
 }
 
-impl Steps for Watcher {
-    /// Waits for something new.
+impl ChunkSource for Watcher {
+    /// Waits for the next sample that changes the page, and returns its events.
     async fn next(mut self) -> Option<(Bytes, Watcher)> {
-        let mut stop = self.app.watch.stop.clone();
+        let mut stop = self.app.monitor.stop.clone();
         while !self.is_over {
             if self.seen.is_some() {
                 tokio::select! {
                     biased;
                     () = stopped(&mut stop) => return None,
-                    next = self.looks.changed() => next.ok()?,
+                    next = self.samples.changed() => next.ok()?,
                 }
             }
             if !self.may_watch().await {
                 self.is_over = true;
-                return Some((over(), self));
+                return Some((closing_event(), self));
             }
-            self.looks.mark_unchanged();
-            let drawn = self.app.watch.drawn(&self.app, &self.app.text);
-            let bytes = match self.seen.replace(drawn.look) {
-                Some(seen) if seen == drawn.look => continue,
-                Some(seen) if seen == drawn.news.0 => drawn.news.1.clone(),
-                Some(_) | None => drawn.all.clone(),
+            self.samples.mark_unchanged();
+            let rendered = self.app.monitor.rendered(&self.app, &self.app.text);
+            let bytes = match self.seen.replace(rendered.sequence) {
+                Some(seen) if seen == rendered.sequence => continue,
+                Some(seen) if seen == rendered.delta.0 => rendered.delta.1.clone(),
+                Some(_) | None => rendered.all.clone(),
             };
             if !bytes.is_empty() {
                 return Some((bytes, self));

@@ -17,13 +17,13 @@ use super::status;
 use crate::http::admin::node_name::name_of;
 
 /// How long a past state stays on the timeline.
-pub(super) const SHOWN_MS: u64 = 60_000;
+pub(super) const WINDOW_MS: u64 = 60_000;
 /// States that follow each other within this time are drawn as one.
-const GRAIN_MS: u64 = 1_000;
+const RESOLUTION_MS: u64 = 1_000;
 /// If two samples are further apart than this, the earlier history is discarded.
 const GAP_MS: u64 = 10_000;
 /// A peer that does not answer counts as unreachable after this much silence.
-const SILENT_MS: u64 = 3_000;
+const UNREACHABLE_AFTER_MS: u64 = 3_000;
 /// A peer counts as behind if its state has differed from ours, without changing, for this long.
 const BEHIND_MS: u64 = 10_000;
 /// The most states that get a letter of their own.
@@ -33,29 +33,29 @@ const LETTERS: usize = 6;
 #[derive(Default)]
 pub(super) struct History {
     pub(super) latest: Option<Sample>,
-    lanes: BTreeMap<NodeId, Lane>,
-    letters: Letters,
+    lanes: BTreeMap<NodeId, NodeTimeline>,
+    letters: StateLabels,
     pub(super) headline: Headline,
 }
 
-/// What one look told.
+/// The state of the cluster at one time, as this node sees it.
 pub(super) struct Sample {
     pub(super) now: Now,
     /// How much this node has written.
     written: u64,
     /// All nodes by their names.
-    pub(super) nodes: Vec<Heard>,
+    pub(super) nodes: Vec<NodeSample>,
 }
 
 /// The latest information that this node has about one node.
-pub(super) struct Heard {
+pub(super) struct NodeSample {
     pub(super) id: NodeId,
     pub(super) name: Arc<str>,
     pub(super) address: Arc<str>,
     /// The digest of the node's whole state, if the node ever reported one.
     pub(super) state: Option<Digest>,
-    /// Whether it does not answer.
-    pub(super) is_away: bool,
+    /// Whether the node is unreachable.
+    pub(super) is_unreachable: bool,
     /// The gossip counters of the peer; `None` for this node itself.
     pub(super) peer: Option<PeerStats>,
     /// The readiness that the node reported recently, if any.
@@ -63,10 +63,10 @@ pub(super) struct Heard {
     standing: Standing,
 }
 
-impl Heard {
+impl NodeSample {
     /// Why the node is not ready, and its alarms. A condition that is both appears once.
     pub(super) fn problems(&self) -> Vec<&Condition> {
-        let Some(Readiness { reasons, alarms, .. }) = self.readiness.as_ref().filter(|_| !self.is_away) else {
+        let Some(Readiness { reasons, alarms, .. }) = self.readiness.as_ref().filter(|_| !self.is_unreachable) else {
             return Vec::new();
         };
         let alarms = alarms.iter().filter(|alarm| reasons.iter().all(|reason| reason.name != alarm.name));
@@ -74,14 +74,14 @@ impl Heard {
     }
 }
 
-/// What one node held.
+/// The timeline of one node's states.
 #[derive(Default)]
-pub(super) struct Lane {
+pub(super) struct NodeTimeline {
     pub(super) spans: VecDeque<Span>,
     /// Since when the peer's state has differed from this node's.
-    apart: Option<Tick>,
+    diverged_since: Option<Tick>,
     /// When the peer last had the same state as this node.
-    agreed: Option<Wall>,
+    last_in_sync: Option<Wall>,
 }
 
 /// A time in which a node held one state.
@@ -89,7 +89,7 @@ pub(super) struct Lane {
 pub(super) struct Span {
     pub(super) from: Tick,
     pub(super) state: Option<Digest>,
-    pub(super) is_away: bool,
+    pub(super) is_unreachable: bool,
     /// Whether the state originated at the node to which the span belongs.
     pub(super) is_origin: bool,
 }
@@ -101,11 +101,11 @@ pub(super) enum Headline {
     #[default]
     Alone,
     /// This many nodes hold the same state, or will in a moment.
-    Same(usize),
+    InSync(usize),
     /// No other node answers.
-    ReachesNobody,
-    /// These do not answer.
-    CutOff(Vec<Arc<str>>),
+    Isolated,
+    /// The named nodes are unreachable.
+    Unreachable(Vec<Arc<str>>),
     /// The named nodes respond, but are not ready.
     NotReady(Vec<Arc<str>>),
     /// The named nodes have been missing changes for a while.
@@ -114,19 +114,19 @@ pub(super) enum Headline {
 
 /// The letters that label states. A state keeps its letter while it is shown, unless a current state needs one.
 #[derive(Default)]
-struct Letters {
+struct StateLabels {
     given: [Option<Digest>; LETTERS],
     next: usize,
 }
 
-impl Letters {
+impl StateLabels {
     fn of(&self, state: Digest) -> Option<usize> {
         self.given.iter().position(|given| *given == Some(state))
     }
 
     /// Gives a letter to each state that is held now. `shown` are those of the last minute.
-    fn give(&mut self, held: &BTreeSet<Digest>, shown: &BTreeSet<Digest>) {
-        for state in held {
+    fn assign(&mut self, current: &BTreeSet<Digest>, shown: &BTreeSet<Digest>) {
+        for state in current {
             if self.of(*state).is_some() {
                 continue;
             }
@@ -134,7 +134,7 @@ impl Letters {
                 let mut turn = (0..LETTERS).map(|step| (self.next + step) % LETTERS);
                 turn.find(|at| self.given[*at].is_none_or(|given| !kept.contains(&given)))
             };
-            if let Some(at) = unless_in(shown).or_else(|| unless_in(held)) {
+            if let Some(at) = unless_in(shown).or_else(|| unless_in(current)) {
                 self.given[at] = Some(*state);
                 self.next = (at + 1) % LETTERS;
             }
@@ -146,26 +146,26 @@ impl Sample {
     /// Builds a sample of this node and its peers from the gossip counters, this node's readiness and the probes.
     pub(super) fn of(view: &View, stats: &Stats, readiness: Readiness, probes: &Probes, now: Now) -> Sample {
         let own = view.identity.node;
-        let mut nodes: Vec<Heard> = stats
+        let mut nodes: Vec<NodeSample> = stats
             .peers
             .iter()
-            .map(|(id, peer)| Heard {
+            .map(|(id, peer)| NodeSample {
                 id: *id,
                 name: name_of(view, *id).unwrap_or_else(|| peer.address.clone()),
                 address: peer.address.clone(),
                 state: peer.state,
-                is_away: is_away(peer, probes.has_failed(*id, peer), now.wall),
+                is_unreachable: is_peer_unreachable(peer, probes.has_failed(*id, peer), now.wall),
                 peer: Some(peer.clone()),
                 readiness: probes.readiness(*id, now.tick).cloned(),
                 standing: admission::standing(view, *id),
             })
             .collect();
-        nodes.push(Heard {
+        nodes.push(NodeSample {
             id: own,
             name: name_of(view, own).unwrap_or_else(|| view.identity.name.clone()),
             address: view.config.address.as_str().into(),
             state: Some(stats.state),
-            is_away: false,
+            is_unreachable: false,
             peer: None,
             readiness: Some(readiness),
             standing: admission::standing(view, own),
@@ -174,15 +174,15 @@ impl Sample {
         Sample { now, written: stats.generation, nodes }
     }
 
-    /// What this node holds.
+    /// This node's state digest.
     fn own_state(&self) -> Option<Digest> {
         self.nodes.iter().find(|node| node.peer.is_none())?.state
     }
 }
 
 /// Whether a gossip round or a probe has failed since the peer's last message, and that message is not recent.
-fn is_away(peer: &PeerStats, has_failed_probe: bool, now: Wall) -> bool {
-    let is_silent = peer.last_exchange.is_none_or(|last| now.0 >= last.0 + SILENT_MS);
+fn is_peer_unreachable(peer: &PeerStats, has_failed_probe: bool, now: Wall) -> bool {
+    let is_silent = peer.last_exchange.is_none_or(|last| now.0 >= last.0 + UNREACHABLE_AFTER_MS);
     (peer.failures_unheard > 0 || has_failed_probe) && is_silent
 }
 
@@ -199,18 +199,18 @@ impl History {
         self.lanes.retain(|id, _| sample.nodes.iter().any(|node| node.id == *id));
         for node in &sample.nodes {
             let lane = self.lanes.entry(node.id).or_default();
-            let (state, is_away) = (node.state, node.is_away);
-            lane.add(Span { from: now, state, is_away, is_origin: origin == Some(node.id) });
+            let (state, is_unreachable) = (node.state, node.is_unreachable);
+            lane.add(Span { from: now, state, is_unreachable, is_origin: origin == Some(node.id) });
             if state == own {
-                (lane.apart, lane.agreed) = (None, Some(sample.now.wall));
+                (lane.diverged_since, lane.last_in_sync) = (None, Some(sample.now.wall));
             } else {
-                lane.apart.get_or_insert(now);
+                lane.diverged_since.get_or_insert(now);
             }
         }
-        let held = sample.nodes.iter().filter_map(|node| node.state).collect();
+        let current = sample.nodes.iter().filter_map(|node| node.state).collect();
         let shown = self.lanes.values().flat_map(|lane| &lane.spans).filter_map(|span| span.state).collect();
-        self.letters.give(&held, &shown);
-        self.headline = self.found(&sample);
+        self.letters.assign(&current, &shown);
+        self.headline = self.summarize(&sample);
         self.latest = Some(sample);
     }
 
@@ -226,31 +226,31 @@ impl History {
         authors.next().filter(|_| authors.next().is_none()).map(|author| author.id)
     }
 
-    fn found(&self, sample: &Sample) -> Headline {
+    fn summarize(&self, sample: &Sample) -> Headline {
         let now = sample.now.tick;
-        let names = |is_meant: &dyn Fn(&Heard) -> bool| -> Vec<Arc<str>> {
-            sample.nodes.iter().filter(|node| is_meant(node)).map(|node| node.name.clone()).collect()
+        let names = |predicate: &dyn Fn(&NodeSample) -> bool| -> Vec<Arc<str>> {
+            sample.nodes.iter().filter(|node| predicate(node)).map(|node| node.name.clone()).collect()
         };
-        let away = names(&|node| node.is_away);
+        let away = names(&|node| node.is_unreachable);
         let not_ready = names(&|node| node.readiness.as_ref().is_some_and(|readiness| !readiness.ready));
         let behind = names(&|node| self.is_behind(node, now));
         match sample.nodes.len() {
-            nodes if away.len() + 1 == nodes && nodes > 2 => Headline::ReachesNobody,
-            _ if !away.is_empty() => Headline::CutOff(away),
+            nodes if away.len() + 1 == nodes && nodes > 2 => Headline::Isolated,
+            _ if !away.is_empty() => Headline::Unreachable(away),
             _ if !not_ready.is_empty() => Headline::NotReady(not_ready),
             1 => Headline::Alone,
             _ if !behind.is_empty() => Headline::Behind(behind),
-            nodes => Headline::Same(nodes),
+            nodes => Headline::InSync(nodes),
         }
     }
 
-    fn is_behind(&self, node: &Heard, now: Tick) -> bool {
+    fn is_behind(&self, node: &NodeSample, now: Tick) -> bool {
         self.lanes.get(&node.id).is_some_and(|lane| lane.is_behind(now))
     }
 
     /// The status of a node of the latest sample.
-    pub(super) fn health(&self, node: &Heard, now: Tick) -> Health {
-        status::of_former_member(node.standing).unwrap_or_else(|| match node.is_away {
+    pub(super) fn health(&self, node: &NodeSample, now: Tick) -> Health {
+        status::of_former_member(node.standing).unwrap_or_else(|| match node.is_unreachable {
             true => Health::Unreachable,
             false => Health::of_reachable(node.readiness.as_ref(), self.is_behind(node, now)),
         })
@@ -267,24 +267,24 @@ impl History {
 
     /// Whether a node has the changes made at `written`. A node in sync with this node has them all; any other has
     /// those from before it was last in sync.
-    pub(super) fn has(&self, node: &Heard, written: Wall) -> bool {
+    pub(super) fn has(&self, node: &NodeSample, written: Wall) -> bool {
         let Some(lane) = self.lanes.get(&node.id) else { return false };
-        let known = lane.agreed.or_else(|| node.peer.as_ref()?.last_exchange);
-        lane.apart.is_none() || known.is_some_and(|known| written <= known)
+        let known = lane.last_in_sync.or_else(|| node.peer.as_ref()?.last_exchange);
+        lane.diverged_since.is_none() || known.is_some_and(|known| written <= known)
     }
 }
 
-impl Lane {
+impl NodeTimeline {
     fn add(&mut self, span: Span) {
         let now = span.from.0;
         match self.spans.back_mut() {
-            Some(last) if (last.state, last.is_away) == (span.state, span.is_away) => {}
-            Some(last) if last.from.0 + GRAIN_MS > now && last.is_away == span.is_away => {
+            Some(last) if (last.state, last.is_unreachable) == (span.state, span.is_unreachable) => {}
+            Some(last) if last.from.0 + RESOLUTION_MS > now && last.is_unreachable == span.is_unreachable => {
                 (last.state, last.is_origin) = (span.state, last.is_origin || span.is_origin);
             }
             Some(_) | None => self.spans.push_back(span),
         }
-        while self.spans.get(1).is_some_and(|second| second.from.0 + SHOWN_MS <= now) {
+        while self.spans.get(1).is_some_and(|second| second.from.0 + WINDOW_MS <= now) {
             self.spans.pop_front();
         }
     }
@@ -292,7 +292,7 @@ impl Lane {
     /// Whether the peer's state has differed from this node's for a while, without changing.
     fn is_behind(&self, now: Tick) -> bool {
         let lasts = |since: Tick| now.0 >= since.0 + BEHIND_MS;
-        self.apart.is_some_and(lasts) && self.spans.back().is_some_and(|span| lasts(span.from))
+        self.diverged_since.is_some_and(lasts) && self.spans.back().is_some_and(|span| lasts(span.from))
     }
 }
 
@@ -301,13 +301,13 @@ mod tests {
     use super::*;
 
     /// A sample at this time of two nodes, of which the second has this state.
-    fn sample(at_ms: u64, state: &[u8], is_away: bool) -> Sample {
-        let node = |id: u8, state: &[u8], peer: Option<PeerStats>| Heard {
+    fn sample(at_ms: u64, state: &[u8], is_unreachable: bool) -> Sample {
+        let node = |id: u8, state: &[u8], peer: Option<PeerStats>| NodeSample {
             id: NodeId([id; 16]),
             name: format!("n{id}").into(),
             address: "".into(),
             state: Some(Digest::of(state)),
-            is_away: is_away && peer.is_some(),
+            is_unreachable: is_unreachable && peer.is_some(),
             peer,
             readiness: None,
             standing: Standing::Member,
@@ -319,9 +319,10 @@ mod tests {
     #[test]
     fn headline_changes_in_the_same_sample_as_the_status() {
         let mut history = History::default();
-        for (at_ms, is_away) in [(0, false), (1, true), (2, false)] {
-            history.add(sample(at_ms, b"new", is_away));
-            let expected = if is_away { Headline::CutOff(vec!["n2".into()]) } else { Headline::Same(2) };
+        for (at_ms, is_unreachable) in [(0, false), (1, true), (2, false)] {
+            history.add(sample(at_ms, b"new", is_unreachable));
+            let expected =
+                if is_unreachable { Headline::Unreachable(vec!["n2".into()]) } else { Headline::InSync(2) };
             assert_eq!(history.headline, expected);
         }
     }
@@ -329,7 +330,7 @@ mod tests {
     #[test]
     fn a_peer_is_syncing_only_after_it_has_lagged_for_a_while() {
         let mut history = History::default();
-        for (at_ms, state, is_away, expected) in [
+        for (at_ms, state, is_unreachable, expected) in [
             (0, b"new", false, Health::Healthy),
             (2_000, b"old", false, Health::Healthy),
             (1_999 + BEHIND_MS, b"old", false, Health::Healthy),
@@ -337,7 +338,7 @@ mod tests {
             (4_000 + BEHIND_MS, b"old", true, Health::Unreachable),
             (6_000 + BEHIND_MS, b"new", false, Health::Healthy),
         ] {
-            history.add(sample(at_ms, state, is_away));
+            history.add(sample(at_ms, state, is_unreachable));
             let nodes = &history.latest.as_ref().unwrap().nodes;
             let statuses: Vec<Health> = nodes.iter().map(|node| history.health(node, Tick(at_ms))).collect();
             assert_eq!(statuses, [Health::Healthy, expected], "at {at_ms} ms");

@@ -5,7 +5,7 @@ use std::f64::consts::TAU;
 use askama::Template;
 use symbolon_api::health::Health;
 
-use super::draw::NodeRow;
+use super::render::NodeRow;
 use super::status::Status;
 use crate::i18n::Texts;
 

@@ -13,7 +13,7 @@ use symbolon_core::time::{Tick, Wall};
 use tokio::task::JoinHandle;
 
 use super::lock;
-use crate::cluster::members::Silence;
+use crate::cluster::members::PeerQueryError;
 use crate::http::App;
 use crate::http::peer::query::readiness::{KIND, NodeReport};
 use crate::runtime::task;
@@ -75,11 +75,11 @@ impl Probes {
 pub(super) fn refresh(app: &Arc<App>) -> Vec<JoinHandle<()>> {
     let (members, now) = (app.members.others(), app.clock.now().tick);
     let peers: BTreeMap<NodeId, Option<Wall>> = {
-        let history = lock(&app.watch.history);
+        let history = lock(&app.monitor.history);
         let nodes = history.latest.iter().flat_map(|sample| &sample.nodes).filter(|node| members.contains(&node.id));
         nodes.filter_map(|node| Some((node.id, node.peer.as_ref()?.last_exchange))).collect()
     };
-    let mut probes = lock(&app.watch.probes);
+    let mut probes = lock(&app.monitor.probes);
     probes.0.retain(|node, _| peers.contains_key(node));
     let mut started = Vec::new();
     for (node, last_exchange) in peers {
@@ -104,7 +104,7 @@ pub(super) async fn read(app: &Arc<App>) {
         }
     };
     tokio::time::timeout(PAGE_TIMEOUT, finished).await.ok();
-    app.look().await;
+    app.sample_cluster().await;
 }
 
 async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
@@ -117,10 +117,10 @@ async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
         }),
         Ok(Err(silence)) if silence.is_rejection(Reject::Unavailable) => Some(reported(not_caught_up(&app, node))),
         Ok(Err(silence)) if silence.is_rejection(Reject::Busy) => None,
-        Ok(Err(Silence::Older | Silence::Refused(_))) => None,
-        Ok(Err(Silence::Lost(_))) | Err(_) => Some(Outcome::Failed { last_exchange }),
+        Ok(Err(PeerQueryError::Older | PeerQueryError::Refused(_))) => None,
+        Ok(Err(PeerQueryError::Lost(_))) | Err(_) => Some(Outcome::Failed { last_exchange }),
     };
-    if let Some(probe) = lock(&app.watch.probes).0.get_mut(&node) {
+    if let Some(probe) = lock(&app.monitor.probes).0.get_mut(&node) {
         (probe.is_running, probe.outcome, probe.last_backup) = (false, outcome, last_backup);
     }
 }

@@ -3,11 +3,11 @@
 use askama::Template;
 use axum::response::Response;
 
-use super::Drawn;
+use super::RenderedSample;
 use crate::http::console::Console;
-use crate::http::console::frame::{Frame, Here};
+use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::render;
+use crate::http::login::sign_in_pages::render;
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/nodes/replication", get(show, Need::VIEW))
@@ -17,10 +17,10 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/replication.html")]
 struct ReplicationPage<'a> {
     frame: Frame,
-    drawn: &'a Drawn,
+    drawn: &'a RenderedSample,
 }
 
 async fn show(console: Console) -> Response {
-    let drawn = console.app.watch.drawn(&console.app, &console.app.text);
-    render(&ReplicationPage { frame: console.frame(Here::Nodes, ""), drawn: &drawn })
+    let drawn = console.app.monitor.rendered(&console.app, &console.app.text);
+    render(&ReplicationPage { frame: console.frame(MenuItem::Nodes, ""), drawn: &drawn })
 }

@@ -4,14 +4,14 @@ use askama::Template;
 use symbolon_api::health::{Health, Severity};
 use symbolon_core::admission::Standing;
 
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 
 /// Renders as a badge. The diagram uses the same word, class and icon.
 #[derive(Template)]
 #[template(path = "console/cluster/status.html")]
 pub(super) struct Status {
     pub(super) health: Health,
-    pub(super) word: Words<'static>,
+    pub(super) word: SafeHtml<'static>,
 }
 
 impl Status {

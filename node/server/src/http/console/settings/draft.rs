@@ -6,14 +6,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::body::Bytes;
 use serde_json::{Value, json};
-use symbolon_core::ask::{Context, Known};
+use symbolon_core::request::{Context, WorkResults};
 use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 use zeroize::Zeroizing;
 
 use super::form::{Area, Control, Form};
 use crate::http::ApiError;
 use crate::http::console::Console;
-use crate::http::edit_form::Basis;
+use crate::http::edit_form::FormBaseline;
 use crate::http::middleware::read::{Files, FormFields};
 use crate::setup::branding::Logo;
 
@@ -34,7 +34,7 @@ pub(super) struct Draft {
     /// The state of the same-users confirmation; `None` until it is required.
     pub(super) same_users: Option<bool>,
     pub(super) test_input: String,
-    pub(super) basis: Basis,
+    pub(super) basis: FormBaseline,
 }
 
 impl Draft {
@@ -79,7 +79,7 @@ impl Draft {
     }
 
     fn read_secret(&mut self, console: &Console, form: &Form, key: &'static str, fields: &FormFields) {
-        let (view, app, known) = (console.view(), &console.app, Known::default());
+        let (view, app, known) = (console.view(), &console.app, WorkResults::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
         let purpose = format!("{}#{key}", form.action());
         let (secret, sealed) = match (fields.get(key), fields.get(&format!("{key}-carried"))) {

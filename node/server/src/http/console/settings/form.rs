@@ -33,7 +33,7 @@ pub(super) struct Form {
 }
 
 /// One field of a form.
-pub(super) struct Spec {
+pub(super) struct FieldSpec {
     pub(super) key: &'static str,
     pub(super) control: Control,
     pub(super) default: Value,
@@ -128,19 +128,19 @@ impl Form {
             .concat()
     }
 
-    pub(super) fn specs(&self) -> Vec<Spec> {
+    pub(super) fn specs(&self) -> Vec<FieldSpec> {
         let Some(section) = self.section_name() else { return policies() };
         let common = self.common();
         let applies = |field: &settings::Field| {
             field.key != "type" && (field.types.is_empty() || field.types.contains(&self.protocol.as_str()))
         };
-        let spec = |field: settings::Field| Spec {
+        let spec = |field: settings::Field| FieldSpec {
             key: field.key,
             control: control(&field),
             default: field.default_value(),
             is_advanced: !common.contains(&field.key),
         };
-        let mut specs: Vec<Spec> = settings::fields(&section).into_iter().filter(applies).map(spec).collect();
+        let mut specs: Vec<FieldSpec> = settings::fields(&section).into_iter().filter(applies).map(spec).collect();
         specs.sort_by_key(|spec| common.iter().position(|key| *key == spec.key).unwrap_or(common.len()));
         specs
     }
@@ -159,7 +159,7 @@ fn control(field: &settings::Field) -> Control {
     }
 }
 
-fn policies() -> Vec<Spec> {
+fn policies() -> Vec<FieldSpec> {
     let defaults = json!(Policies::default());
     let fields = [
         ("two_factor", Control::Select(&["off", "administrators", "everyone"])),
@@ -170,5 +170,5 @@ fn policies() -> Vec<Spec> {
         ("suspend_app_passwords", Control::Checkbox),
         ("require_recent_sign_in", Control::Checkbox),
     ];
-    fields.map(|(key, control)| Spec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
+    fields.map(|(key, control)| FieldSpec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
 }

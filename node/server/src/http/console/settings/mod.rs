@@ -15,7 +15,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
-use symbolon_core::admin::Editable;
+use symbolon_core::admin::EditTarget;
 use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View};
 
 use self::draft::Draft;
@@ -40,7 +40,7 @@ pub(super) fn routes() -> Routes {
         let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
         let submit = move |console: Console, request: Request| async move {
             let upload = read::uploads(request).await;
-            let (fields, files) = upload.map_err(|error| unread(&console, area, error))?;
+            let (fields, files) = upload.map_err(|error| unreadable_form(&console, area, error))?;
             let form = Form::of(area).with_preset(fields.get("preset"));
             submit(&console, &form, &fields, &files).await
         };
@@ -65,7 +65,7 @@ fn stored(console: &Console, view: &View, form: &Form) -> Result<SettingsSection
 }
 
 /// The response to a request whose body could not be read. On the site's page, an oversized body is due to a logo.
-fn unread(console: &Console, area: Area, error: ApiError) -> Response {
+fn unreadable_form(console: &Console, area: Area, error: ApiError) -> Response {
     let form = Form::of(area);
     if area != Area::Site || error.status != 413 {
         return error.into_response();
@@ -93,7 +93,7 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
 }
 
 async fn submit(console: &Console, form: &Form, fields: &FormFields, files: &Files) -> Page {
-    let object = form.section_name().map_or(Editable::Policies, Editable::Section);
+    let object = form.section_name().map_or(EditTarget::Policies, EditTarget::Section);
     let snapshot = |view: &View| {
         let section = stored(console, view, form).ok().filter(|section| section.source != "file")?;
         Some(page::snapshot(&console.app.text, form, &section).confirming(secret_destinations(form, fields)))
@@ -125,7 +125,7 @@ async fn respond(console: &Console, form: &Form, files: &Files, edit: Arc<Edit>)
     if let Some(problem) = providers::name_problem(console, form) {
         draft.problems.insert("name".into(), problem);
     }
-    let (status, outcome) = if console.must_be_fresh().is_err() {
+    let (status, outcome) = if console.require_recent_sign_in().is_err() {
         // A redirect to the sign-in page would discard the input.
         (StatusCode::FORBIDDEN, Outcome::SignInAgain)
     } else if !draft.problems.is_empty() {
@@ -153,16 +153,16 @@ async fn save(
     draft: &Draft,
     edit: &Edit,
 ) -> Result<Response, ApiError> {
-    let admin = Admin::judged(&console.app, &console.session, &console.path)?;
+    let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
     let mut body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
     if edit.form.get(edit_form::FIELD).is_some() {
         // A control cannot represent every value: an empty list, for example, would be saved as the default.
         let unchanged = page::snapshot(&console.app.text, form, section).unchanged(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
     }
-    let (name, wait) = (form.section(), Wait::default().or_a_moment());
+    let (name, wait) = (form.section(), Wait::default().or_page_default());
     let save = |precondition| {
-        admin::settings::save(&console.app, admin.provided(precondition), &name, &body, Mode::Patch, &wait)
+        admin::settings::save(&console.app, admin.with_precondition(precondition), &name, &body, Mode::Patch, &wait)
     };
     let (_, receipt) = edit.commit(save).await?;
     Ok(console.done(form.area.path(), "saved", &receipt))
@@ -174,7 +174,7 @@ async fn test(
     section: &SettingsSection,
     draft: &Draft,
 ) -> Result<Response, ApiError> {
-    let admin = Admin::judged(&console.app, &console.session, &console.path)?;
+    let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
     let input = |area| Some(draft.test_input.clone()).filter(|input| form.area == area && !input.is_empty());
     // Without values, each node tests the section that is in effect there.
     let values = if section.source == "file" { Default::default() } else { draft.changes() };

@@ -6,14 +6,14 @@ use serde_json::Value;
 use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
 
 use super::draft::{Draft, TEST_INPUT};
-use super::form::{Area, Control, Form, Spec};
+use super::form::{Area, Control, FieldSpec, Form};
 use super::presets::{self, PresetCard};
 use super::{labels, providers};
 use crate::http::console::Console;
-use crate::http::console::frame::{Frame, Here};
+use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::edit_form::{FieldKind, Snapshot};
-use crate::http::login::people;
-use crate::i18n::{Texts, Words};
+use crate::http::login::sign_in_pages;
+use crate::i18n::{SafeHtml, Texts};
 
 /// Why a form is shown again.
 pub(super) enum Outcome {
@@ -30,14 +30,14 @@ struct FormPage<'a> {
     form: &'a Form,
     draft: &'a Draft,
     outcome: Outcome,
-    title: Words<'a>,
-    lead: Words<'a>,
-    warnings: Vec<Words<'a>>,
+    title: SafeHtml<'a>,
+    lead: SafeHtml<'a>,
+    warnings: Vec<SafeHtml<'a>>,
     /// Whether this node's file overrides the section.
     is_read_only: bool,
     can_remove: bool,
     presets: Vec<PresetCard<'a>>,
-    hints: Vec<Words<'a>>,
+    hints: Vec<SafeHtml<'a>>,
     /// A provider's redirect URI, up to its name.
     redirect_base: String,
     common: Vec<Input<'a>>,
@@ -53,8 +53,8 @@ struct Input<'a> {
     text: &'a Texts,
     key: &'a str,
     control: Control,
-    label: Words<'a>,
-    help: Words<'a>,
+    label: SafeHtml<'a>,
+    help: SafeHtml<'a>,
     value: String,
     problem: Option<&'a String>,
     /// For a secret or an image: whether one is stored, is to be removed, or is carried from an earlier request.
@@ -68,7 +68,7 @@ impl<'a> Input<'a> {
         text: &'a Texts,
         draft: &'a Draft,
         key: &'a str,
-        [label, help]: [Words<'a>; 2],
+        [label, help]: [SafeHtml<'a>; 2],
         value: String,
     ) -> Input<'a> {
         let (problem, carried) = (draft.problems.get(key), draft.carried.get(key));
@@ -98,7 +98,7 @@ impl<'a> Input<'a> {
         all.join(" ")
     }
 
-    fn options(&self) -> Vec<(&'static str, Words<'a>, bool)> {
+    fn options(&self) -> Vec<(&'static str, SafeHtml<'a>, bool)> {
         let Control::Select(choices) = self.control else { return Vec::new() };
         choices.iter().map(|choice| (*choice, labels::choice(self.text, choice), *choice == self.value)).collect()
     }
@@ -114,7 +114,7 @@ impl FormPage<'_> {
     }
 
     /// The badge's class and label for one node.
-    fn status(&self, node: &NodeTestResult) -> (&'static str, Words<'_>) {
+    fn status(&self, node: &NodeTestResult) -> (&'static str, SafeHtml<'_>) {
         let text = &self.frame.text.settings;
         match node.status.as_str() {
             "passed" => ("ok", text.passed()),
@@ -124,17 +124,17 @@ impl FormPage<'_> {
         }
     }
 
-    fn details(&self, node: &NodeTestResult) -> Vec<Words<'static>> {
-        node.detail.lines().map(|line| Words::with_code(&self.frame.text.say(line))).collect()
+    fn details(&self, node: &NodeTestResult) -> Vec<SafeHtml<'static>> {
+        node.detail.lines().map(|line| SafeHtml::with_code(&self.frame.text.say(line))).collect()
     }
 }
 
 /// A value as it appears in a control. A checked checkbox has a value that is not empty.
-fn shown(value: &Value) -> String {
+fn display_value(value: &Value) -> String {
     match value {
         Value::Null | Value::Bool(false) => String::new(),
         Value::String(text) => text.clone(),
-        Value::Array(items) => items.iter().map(shown).collect::<Vec<_>>().join("\n"),
+        Value::Array(items) => items.iter().map(display_value).collect::<Vec<_>>().join("\n"),
         other => other.to_string(),
     }
 }
@@ -149,7 +149,8 @@ pub(super) fn snapshot(text: &Texts, form: &Form, section: &SettingsSection) -> 
             Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
         };
         let [label, _] = labels::field(text, form.area, spec.key);
-        all.field(spec.key, kind, &shown(section.values.get(spec.key).unwrap_or(&spec.default))).labeled(label)
+        all.field(spec.key, kind, &display_value(section.values.get(spec.key).unwrap_or(&spec.default)))
+            .labeled(label)
     })
 }
 
@@ -161,11 +162,11 @@ pub(super) fn render(
     outcome: Outcome,
     query: &str,
 ) -> Response {
-    let (text, frame) = (&*console.app.text, console.frame(Here::Settings, query));
-    let input = |spec: &Spec| {
+    let (text, frame) = (&*console.app.text, console.frame(MenuItem::Settings, query));
+    let input = |spec: &FieldSpec| {
         let value = match spec.control {
             Control::Secret | Control::Image => String::new(),
-            _ => shown(draft.values.get(spec.key).unwrap_or(&spec.default)),
+            _ => display_value(draft.values.get(spec.key).unwrap_or(&spec.default)),
         };
         let is_stored = section.secrets.contains(spec.key)
             || spec.control == Control::Image && section.values.contains_key(spec.key);
@@ -177,7 +178,13 @@ pub(super) fn render(
     let name = form.is_new.then(|| Input::new(text, draft, "name", name, form.name.clone()));
     let same_users = draft.same_users.map(|is_checked| Input {
         control: Control::Checkbox,
-        ..Input::new(text, draft, "same_users", [own.same_users(), own.same_users_help()], shown(&is_checked.into()))
+        ..Input::new(
+            text,
+            draft,
+            "same_users",
+            [own.same_users(), own.same_users_help()],
+            display_value(&is_checked.into()),
+        )
     });
     let test_input = match form.area {
         Area::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
@@ -189,10 +196,10 @@ pub(super) fn render(
     let is_preset_applied = form.preset.is_some() && presets.iter().all(|card| card.problem.is_empty());
     let hints = form.preset.filter(|_| is_preset_applied).map_or(&[][..], |preset| preset.hints);
     let [title, lead] = labels::heading(text, form);
-    people::render(&FormPage {
+    sign_in_pages::render(&FormPage {
         presets: if is_preset_applied || !matches!(outcome, Outcome::None) { Vec::new() } else { presets },
-        hints: hints.iter().map(|hint| Words::with_code(&text.say(hint))).collect(),
-        warnings: section.warnings.iter().map(|warning| Words::with_code(&text.say(warning))).collect(),
+        hints: hints.iter().map(|hint| SafeHtml::with_code(&text.say(hint))).collect(),
+        warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.say(warning))).collect(),
         is_read_only: section.source == "file",
         can_remove: section.source == "cluster" && matches!(form.area, Area::Mail | Area::Directory | Area::Provider),
         redirect_base: providers::redirect_base(console),

@@ -6,12 +6,12 @@ use serde_json::Value;
 use symbolon_api::presets::{PRESETS, Preset};
 
 use crate::http::console::parameter;
-use crate::i18n::{Texts, Words};
+use crate::i18n::{SafeHtml, Texts};
 
 /// A preset with its input field, if it has one.
 pub(super) struct PresetCard<'a> {
     pub(super) preset: &'static Preset,
-    pub(super) label: Words<'a>,
+    pub(super) label: SafeHtml<'a>,
     pub(super) value: String,
     pub(super) problem: String,
 }

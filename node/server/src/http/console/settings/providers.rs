@@ -16,11 +16,11 @@ use super::page::{self, Outcome};
 use super::presets::{self, PresetCard};
 use super::{Page, stored};
 use crate::http::admin;
-use crate::http::console::frame::{Frame, Here};
+use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::console::routing::{Need, Routes, get};
 use crate::http::console::{Console, parameter};
-use crate::http::login::people::render;
-use crate::http::middleware::read::{self, Named};
+use crate::http::login::sign_in_pages::render;
+use crate::http::middleware::read::{self, PathParams};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -82,12 +82,12 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Page {
         None => parameter(&query, "type").map(|protocol| (new_form("sso", &protocol, None), BTreeMap::new())),
     };
     if let Some((form, values)) = chosen {
-        console.must_be_fresh()?;
+        console.require_recent_sign_in()?;
         return Ok(page::render(&console, &form, &SettingsSection::default(), &Draft::of(values), Outcome::None, ""));
     }
     let sections = admin::settings::sections(&console.app);
     Ok(render(&ListPage {
-        frame: console.frame(Here::Settings, &query),
+        frame: console.frame(MenuItem::Settings, &query),
         providers: sections.iter().filter_map(row).collect(),
         presets: presets::cards(&console.app.text, "upstream", &query),
     }))
@@ -118,13 +118,14 @@ pub(super) fn existing(console: &Console, name: String) -> Result<Form, Response
     Ok(Form { protocol: protocol_of(&stored(console, &console.view(), &form)?.values).to_owned(), ..form })
 }
 
-async fn show(console: Console, Named(name): Named) -> Page {
+async fn show(console: Console, PathParams(name): PathParams) -> Page {
     let form = existing(&console, name)?;
     super::show(console, form, None).await
 }
 
-async fn edit(console: Console, Named(name): Named, request: Request) -> Page {
+async fn edit(console: Console, PathParams(name): PathParams, request: Request) -> Page {
     let fields = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let form = existing(&console, name).map_err(|missing| console.must_be_fresh().err().unwrap_or(missing))?;
+    let form =
+        existing(&console, name).map_err(|missing| console.require_recent_sign_in().err().unwrap_or(missing))?;
     super::submit(&console, &form, &fields, &read::Files::new()).await
 }

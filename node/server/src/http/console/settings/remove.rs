@@ -7,12 +7,12 @@ use super::form::{Area, Form};
 use super::{Page, providers};
 use crate::http::admin::{self, Admin};
 use crate::http::console::Console;
-use crate::http::console::frame::Here;
-use crate::http::console::question::QuestionPage;
+use crate::http::console::confirmation::ConfirmActionPage;
+use crate::http::console::frame::MenuItem;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::Basis;
-use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{Named, Wait};
+use crate::http::edit_form::FormBaseline;
+use crate::http::login::sign_in_pages::{reject_form, render};
+use crate::http::middleware::read::{PathParams, Wait};
 
 pub(super) fn routes() -> Routes {
     let section = |area| {
@@ -28,7 +28,7 @@ pub(super) fn routes() -> Routes {
         )
 }
 
-async fn provider(console: Console, method: Method, Named(name): Named) -> Page {
+async fn provider(console: Console, method: Method, PathParams(name): PathParams) -> Page {
     let form = providers::existing(&console, name)?;
     remove(console, method, form).await
 }
@@ -37,24 +37,28 @@ async fn remove(console: Console, method: Method, form: Form) -> Page {
     if method != Method::POST {
         return Ok(render(&question(&console, &form, String::new())));
     }
-    let admin = Admin::judged(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
-    Ok(match admin::settings::remove(&console.app, admin, &form.section(), &Wait::default().or_a_moment()).await {
-        Ok(receipt) => console.done(form.area.path(), "deleted", &receipt),
-        Err(error) => again(&question(&console, &form, console.app.text.say(&error.message).into_owned())),
-    })
+    let admin =
+        Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
+    Ok(
+        match admin::settings::remove(&console.app, admin, &form.section(), &Wait::default().or_page_default()).await
+        {
+            Ok(receipt) => console.done(form.area.path(), "deleted", &receipt),
+            Err(error) => reject_form(&question(&console, &form, console.app.text.say(&error.message).into_owned())),
+        },
+    )
 }
 
-fn question<'a>(console: &'a Console, form: &Form, problem: String) -> QuestionPage<'a> {
-    let (text, frame) = (&console.app.text, console.frame(Here::Settings, ""));
+fn question<'a>(console: &'a Console, form: &Form, problem: String) -> ConfirmActionPage<'a> {
+    let (text, frame) = (&console.app.text, console.frame(MenuItem::Settings, ""));
     let (headline, effect) = match form.area {
         Area::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),
         Area::Directory => (text.settings_directory.remove(), text.settings_directory.remove_effect()),
         _ => (text.settings_provider.remove(&form.name), text.settings_provider.remove_effect()),
     };
     let back = frame.at(&form.action());
-    QuestionPage {
+    ConfirmActionPage {
         warning: None,
-        basis: Basis::default(),
+        basis: FormBaseline::default(),
         frame,
         headline,
         points: vec![effect],

@@ -43,9 +43,10 @@ pub(super) fn id_of(link: &str) -> String {
 
 impl OpenedLinks {
     pub(super) fn read(app: &App, headers: &HeaderMap) -> OpenedLinks {
-        let earlier = app.kept(headers, EARLIER).filter(|all| all.len() <= MAX_EARLIER_CHARS).unwrap_or_default();
+        let earlier =
+            app.read_cookie(headers, EARLIER).filter(|all| all.len() <= MAX_EARLIER_CHARS).unwrap_or_default();
         let earlier = earlier.split('.').filter(|link| is_link(link)).map(|link| link.to_owned().into()).collect();
-        OpenedLinks { latest: app.kept(headers, LATEST).filter(|link| is_link(link)), earlier }
+        OpenedLinks { latest: app.read_cookie(headers, LATEST).filter(|link| is_link(link)), earlier }
     }
 
     /// The link with this ID, or the latest link if there is no ID.
@@ -99,5 +100,5 @@ impl OpenedLinks {
 /// a `Strict` cookie with the redirect that follows.
 fn set(app: &App, name: &str, value: &str, response: &mut HeaderMap) {
     let max_age_s = if value.is_empty() { 0 } else { MAX_AGE_S };
-    response.append(SET_COOKIE, app.set_cookie(&app.own_name(name), value, "Lax", max_age_s));
+    response.append(SET_COOKIE, app.set_cookie(&app.cookie_name(name), value, "Lax", max_age_s));
 }

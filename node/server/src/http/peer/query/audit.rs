@@ -42,7 +42,7 @@ pub(super) async fn answer(app: &App, query: &Query) -> Result<Vec<u8>, String> 
         app.handle.copy_audit_entry(key.to_bytes(), line).await;
         keys.push(key);
     }
-    app.handle.noted().await;
+    app.handle.flush_audit_log().await;
     let compare = move |log: &dyn AuditLog| {
         for key in keys {
             if log.entry(key)?.is_none() {

@@ -1,5 +1,5 @@
-//! Signs a new certificate for a member. The question names the key and the authority. The subject comes from this
-//! node's record of the member.
+//! Issues a new certificate to a member. The query names the key and the CA. The subject comes from this node's
+//! record of the member.
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use crate::http::App;
 pub(super) use crate::pki::certificate::QUERY_KIND as KIND;
 use crate::pki::certificate::{CertificateOwner, CertificateRequest};
 
-/// Signs the certificate, if this node has the authority's key.
+/// Signs the certificate, if this node has the CA key.
 pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
-    let wanted: CertificateRequest =
+    let request: CertificateRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     let view = app.handle.view();
     let record = view.nodes.get(&query.from).ok_or("this node has not received the requesting node's record yet")?;
     let owner = CertificateOwner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
-    let office = app.ca_files.as_ref().ok_or("TLS is not enabled on this node")?;
-    let issued = office.issue(&wanted, &owner, &[], app.now())?;
+    let ca_files = app.ca_files.as_ref().ok_or("TLS is not enabled on this node")?;
+    let issued = ca_files.issue(&request, &owner, &[], app.now())?;
     tracing::info!(
         node = %query.from,
         name = %record.name,

@@ -3,26 +3,26 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::config::IssuerPlace;
+use crate::config::IssuerLocation;
 use crate::http::App;
 
-/// The name of this kind of question.
+/// The name of this query kind.
 pub(crate) const KIND: &str = "issuer";
 
 /// The issuer of one node. Paths are those of its machine.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::http) struct IssuerAnswer {
+pub(in crate::http) struct IssuerResponse {
     pub(in crate::http) issuer: String,
     #[serde(flatten)]
-    pub(in crate::http) place: IssuerPlace,
+    pub(in crate::http) place: IssuerLocation,
 }
 
-impl IssuerAnswer {
-    pub(in crate::http) fn here(app: &App) -> IssuerAnswer {
-        IssuerAnswer { issuer: app.handle.view().config.issuer.clone(), place: app.issuer_place.clone() }
+impl IssuerResponse {
+    pub(in crate::http) fn local(app: &App) -> IssuerResponse {
+        IssuerResponse { issuer: app.handle.view().config.issuer.clone(), place: app.issuer_place.clone() }
     }
 }
 
 pub(super) fn answer(app: &App) -> Result<Vec<u8>, String> {
-    serde_json::to_vec(&IssuerAnswer::here(app)).map_err(|problem| problem.to_string())
+    serde_json::to_vec(&IssuerResponse::local(app)).map_err(|problem| problem.to_string())
 }

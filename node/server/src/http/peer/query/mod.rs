@@ -1,20 +1,20 @@
-//! Answers the questions of other members about data that is no part of the shared state. Questions and answers are encrypted and signed with the
-//! keys that members know of each other, so the asker is known, and nobody else reads the answer.
+//! Handles other members' queries for data outside the replicated state. Queries and responses are encrypted and
+//! signed with the members' keys, so the sender is authenticated and only it can read the response.
 //!
-//! To add a kind of question, write a file in this directory with the name of the kind (`KIND`) and a function that
-//! answers it, and add its line to [`answer`]. The node that asks calls [`Members::ask`](crate::cluster::members::Members::ask)
-//! with that name. The bytes of question and answer are yours: they have to be bounded, and to leave room for later
-//! fields. For a member whose build does not know the kind, the result is
-//! [`Silence::Older`](crate::cluster::members::Silence::Older). An answer changes no replicated state.
+//! To add a query kind, create a module here with its name (`KIND`) and a handler, and add it to [`dispatch`]. The
+//! querying node passes that name to [`Members::ask`](crate::cluster::members::Members::ask). Each kind defines its
+//! own encoding, which must be bounded and allow for additional fields. If a member's build does not support the
+//! kind, the result is [`PeerQueryError::Older`](crate::cluster::members::PeerQueryError::Older). A handler must not
+//! change replicated state.
 
 mod acme;
 pub(super) mod audit;
+pub(in crate::http) mod audit_search;
 mod certificate;
 pub(in crate::http) mod issuer;
 pub(in crate::http) mod policies;
 pub(in crate::http) mod readiness;
 pub(in crate::http) mod settings_test;
-pub(in crate::http) mod trail;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -30,17 +30,16 @@ use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/gossip/query", post(take))
+    Routes::new().route("/api/gossip/query", post(handle_query))
 }
 
-/// The outcome of a query: the answer, or a sentence about why there is none. `None` if this build does not know its
-/// kind.
+/// The response to a query, or an error message. `None` if this build does not support the query's kind.
 type QueryOutcome = Option<Result<Vec<u8>, String>>;
 
-/// All kinds of questions.
-async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
+/// Calls the handler for the query's kind.
+async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
     match &*query.kind {
-        trail::KIND => Some(trail::answer(app, query).await),
+        audit_search::KIND => Some(audit_search::answer(app, query).await),
         acme::KIND => Some(acme::answer(app, query)),
         audit::KIND => Some(audit::answer(app, query).await),
         certificate::KIND => Some(certificate::answer(app, query)),
@@ -52,7 +51,7 @@ async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
     }
 }
 
-async fn take(
+async fn handle_query(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
@@ -62,7 +61,7 @@ async fn take(
     }
     let received = app.uploads.receive(peer.ip(), request.into_body()).await?;
     let query = app.members.read(&received.frame)?;
-    let answer = answer(&app, &query).await;
+    let answer = dispatch(&app, &query).await;
     let answer =
         answer.ok_or_else(|| ApiError::new(404, "unknown_kind", "this node does not support this kind of query"))?;
     let frame = app.members.answer(&query, answer.as_deref().map_err(String::as_str))?;

@@ -21,14 +21,14 @@ not {
 }";
 
 pub(super) fn files(app: &Deployment) -> Vec<FilledSetting> {
-    filled(app, SITE)
+    render(app, SITE)
 }
 
 pub(super) fn middleware(app: &Deployment) -> Vec<FilledSetting> {
-    filled(app, MIDDLEWARE)
+    render(app, MIDDLEWARE)
 }
 
-fn filled(app: &Deployment, template: &str) -> Vec<FilledSetting> {
+fn render(app: &Deployment, template: &str) -> Vec<FilledSetting> {
     let protected = match app.public_pattern() {
         Some(paths) => fill(UNLESS_PUBLIC, &[("paths", &paths), ("ambiguous", &AMBIGUOUS)]),
         None => "path *".to_owned(),

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, Deployment, file};
 use super::{Connection, Format, NewApp, ProtocolRecipe, ProtocolSetup};
 use crate::recipes::quote::Syntax;
-use crate::recipes::{FilledSetting, Filling, Recipe, Values, read};
+use crate::recipes::{FilledSetting, Recipe, RenderContext, Values, read};
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-forward-auth.rs"));
 
@@ -91,7 +91,7 @@ impl ProtocolSetup for Setup {
         if let Some(recipe) = recipe(connection.recipe) {
             let address = connection.client.origins.first().cloned().unwrap_or_default();
             let values = Values::from([("address".to_owned(), address)]);
-            settings.extend(recipe.settings(&Filling { values, ..Filling::default() })?);
+            settings.extend(recipe.settings(&RenderContext { values, ..RenderContext::default() })?);
         }
         Ok(settings)
     }

@@ -47,14 +47,14 @@ pub(super) fn files(app: &Deployment) -> Vec<FilledSetting> {
         .map(|sites| fill(ENTRY_POINT, &[("name", &entry_point(sites[0])), ("port", &sites[0].port.to_string())]));
     let entry_points: String = entry_points.collect();
     let main = fill(STATIC, &[("entry_points", &entry_points), ("ping", "ping:\n  manualRouting: true")]);
-    filled(app, main, true)
+    render(app, main, true)
 }
 
 pub(super) fn middleware(app: &Deployment) -> Vec<FilledSetting> {
-    filled(app, fill(STATIC, &[("entry_points", ""), ("ping", "")]), false)
+    render(app, fill(STATIC, &[("entry_points", ""), ("ping", "")]), false)
 }
 
-fn filled(app: &Deployment, main: String, routes_app: bool) -> Vec<FilledSetting> {
+fn render(app: &Deployment, main: String, routes_app: bool) -> Vec<FilledSetting> {
     let routers: String =
         app.sites.iter().zip(1..).map(|(site, number)| routers(app, number, site, routes_app)).collect();
     let node_tls = [

@@ -1,0 +1,224 @@
+//! Tracks whether a peer is reachable, whether it accepts this node's rounds, and whether the two clocks agree.
+
+use std::time::Duration;
+
+use super::peer::Peer;
+use crate::config::PULL_TIMEOUT;
+use crate::fault::Reject;
+use crate::mutants::{self, Mutant};
+use crate::state::View;
+use crate::time::Tick;
+
+/// Two nodes that have just been introduced may refuse each other for this long, until both know of the introduction.
+const INTRODUCTION_GRACE: Duration = Duration::from_secs(5);
+/// A peer is lost only after this many failed rounds, so that one lost frame does not count.
+const LOST_AFTER_FAILURES: u32 = 3;
+
+/// A peer's signed reply that shows that its clock and ours differ too much.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClockVote {
+    /// When the reply arrived.
+    pub cast: Tick,
+    /// The peer's clock minus ours.
+    pub offset_ms: i64,
+    /// False if the peer's clock has just booted or jumped.
+    pub is_proven: bool,
+}
+
+/// The results of the latest rounds with one peer.
+pub(super) struct Reachability {
+    /// The time when this replica first learned of the peer.
+    first_seen: Tick,
+    /// Rounds that failed since the last message from the peer.
+    failures_since_contact: u32,
+    /// The time of the peer's last message, set while the peer counts as lost.
+    lost_since: Option<Tick>,
+    /// True if the peer was able to answer the last round, even if the round failed.
+    answers: bool,
+    /// The time since which the peer has refused every round because it does not know this node or does not admit it.
+    refused_since: Option<Tick>,
+    /// True if the last round failed because one of the two nodes did not prove the replica link secret that the other one requires.
+    has_other_secret: bool,
+    /// Set while the clocks differ so much that one side refuses the other's frames.
+    clock_vote: Option<ClockVote>,
+    /// The time of the peer's last signed frame with an acceptable clock.
+    last_contact: Option<Tick>,
+    /// True if the last round failed only after a caller would have stopped waiting.
+    fails_slowly: bool,
+    /// True if the peer has sent a message since our clock was last in doubt.
+    contact_since_doubt: bool,
+}
+
+impl Reachability {
+    /// The state of a peer that has never been contacted.
+    pub fn new(first_seen: Tick) -> Reachability {
+        Reachability {
+            first_seen,
+            failures_since_contact: 0,
+            lost_since: None,
+            answers: false,
+            refused_since: None,
+            has_other_secret: false,
+            clock_vote: None,
+            last_contact: None,
+            fails_slowly: false,
+            contact_since_doubt: false,
+        }
+    }
+}
+
+impl Peer {
+    /// Records a signed frame that shows that the peer is running, and that its clock agrees with ours.
+    pub(crate) fn note_contact(&mut self, now: Tick) {
+        let reach = &mut self.reachability;
+        (reach.failures_since_contact, reach.contact_since_doubt) = (0, true);
+        (reach.last_contact, reach.clock_vote) = (Some(now), None);
+    }
+
+    /// Returns true if the peer was in contact within two heartbeats, so that a transfer from it may still complete.
+    pub(crate) fn has_recent_contact(&self, view: &View, now: Tick) -> bool {
+        let is_recent = |at: Tick| now.since(at) < view.config.gossip.heartbeat * 2;
+        self.reachability
+            .last_contact
+            .is_some_and(|at| is_recent(at) || mutants::on(Mutant::AnnouncementNeverExpires))
+    }
+
+    /// Returns true if the peer has announced changes that this view lacks, and may still send them.
+    pub(crate) fn has_pending_changes(&self, view: &View, now: Tick) -> bool {
+        self.has_recent_contact(view, now) && !self.has_sent_all(view)
+    }
+
+    /// Returns true if the peer has announced changes that this view lacks, and has long been unreachable.
+    pub(crate) fn has_lost_changes(&self, view: &View, now: Tick) -> bool {
+        !self.is_reachable() && !self.has_recent_contact(view, now) && self.is_ahead(view)
+    }
+
+    /// Records how long a round took to fail.
+    pub(super) fn note_wait(&mut self, waited: Duration) {
+        self.reachability.fails_slowly = waited >= PULL_TIMEOUT;
+    }
+
+    /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that
+    /// refuses connections does so at once.
+    pub(crate) fn is_timing_out(&self, now: Tick) -> bool {
+        let is_late = self.open_round.as_ref().is_some_and(|flight| now.since(flight.sent) >= PULL_TIMEOUT);
+        !self.is_reachable()
+            && (is_late || (self.reachability.fails_slowly && self.reachability.failures_since_contact > 0))
+    }
+
+    /// Attempts that failed since the last message from the peer.
+    pub fn failures_unheard(&self) -> u32 {
+        self.reachability.failures_since_contact
+    }
+
+    /// Returns true unless the last attempt to reach the peer failed.
+    pub fn is_reachable(&self) -> bool {
+        self.stats.failures == 0
+    }
+
+    /// Returns true if the peer has sent a message, the last round with it succeeded, and no round has been waiting for
+    /// it longer than `limit`. This detects a silent peer before the round times out.
+    pub fn is_responsive(&self, limit: Duration, now: Tick) -> bool {
+        let is_late = self.open_round.as_ref().is_some_and(|flight| now.since(flight.sent) > limit);
+        self.has_sent_message() && self.is_reachable() && !is_late
+    }
+
+    /// Returns true if the peer takes part in rounds that this replica opens.
+    pub fn accepts_us(&self) -> bool {
+        self.stats.round_trip.is_some()
+            && self.reachability.refused_since.is_none()
+            && self.reachability.failures_since_contact <= 1
+    }
+
+    /// Returns true if the peer has rejected this node as unknown or not admitted for at least
+    /// [`INTRODUCTION_GRACE`]. The delay allows for a peer that learns of this node slightly later than this node
+    /// learns of it.
+    pub fn rejects_us(&self, now: Tick) -> bool {
+        self.reachability.refused_since.is_some_and(|since| now.since(since) >= INTRODUCTION_GRACE)
+    }
+
+    /// Returns true if the peer was able to answer the last round, even if the round failed.
+    pub fn answers(&self) -> bool {
+        self.reachability.answers
+    }
+
+    /// Returns true if the peer and this node have different link secrets.
+    pub fn has_other_secret(&self) -> bool {
+        self.reachability.has_other_secret
+    }
+
+    /// Records a failed round. If the peer now counts as lost, returns the time since its last message.
+    ///
+    /// A peer is lost once it has sent no message for a heartbeat and [`LOST_AFTER_FAILURES`] rounds have failed in
+    /// that time. It recovers only when a round succeeds. This avoids flapping for a peer that restarts quickly, or
+    /// that can still reach this node.
+    pub fn note_failure(&mut self, reason: Option<Reject>, heartbeat: Duration, now: Tick) -> Option<Duration> {
+        let reach = &mut self.reachability;
+        // A peer whose store has failed reports the failure, but it can take no part in a round.
+        reach.answers = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
+        let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
+        reach.has_other_secret = reason == Some(Reject::LinkSecret);
+        reach.refused_since = is_refusal.then(|| reach.refused_since.unwrap_or(now));
+        reach.failures_since_contact = reach.failures_since_contact.saturating_add(1);
+        let last_message = self.last_exchange.unwrap_or(reach.first_seen);
+        let is_lost = reach.failures_since_contact >= LOST_AFTER_FAILURES && now.since(last_message) >= heartbeat;
+        if !is_lost || reach.lost_since.is_some() {
+            return None;
+        }
+        reach.lost_since = Some(last_message);
+        Some(now.since(last_message))
+    }
+
+    /// Records that a reply arrived which could not be used.
+    pub fn note_useless_reply(&mut self) {
+        self.reachability.answers = true;
+    }
+
+    /// Records that a round succeeded. Returns how long the peer was away if it had counted as lost.
+    pub fn note_success(&mut self, now: Tick) -> Option<Duration> {
+        let reach = &mut self.reachability;
+        (reach.answers, reach.refused_since, reach.has_other_secret) = (true, None, false);
+        reach.lost_since.take().map(|since| now.since(since))
+    }
+
+    /// Records whether the clocks differ so much that one side refuses the other's frames.
+    pub fn refuse_clock(&mut self, is_refused: bool) {
+        match is_refused {
+            true => self.vote_against_clock(true, self.last_exchange.unwrap_or(self.reachability.first_seen)),
+            false => self.reachability.clock_vote = None,
+        }
+    }
+
+    /// Records a signed reply whose time differs too much from ours.
+    pub(crate) fn vote_against_clock(&mut self, is_proven: bool, now: Tick) {
+        let offset_ms = self.stats.clock_offset_ms.unwrap_or_default();
+        self.reachability.clock_vote = Some(ClockVote { cast: now, offset_ms, is_proven });
+        self.reachability.contact_since_doubt = false;
+    }
+
+    /// The peer's vote against our clock.
+    pub(crate) fn clock_vote(&self) -> Option<ClockVote> {
+        self.reachability.clock_vote
+    }
+
+    /// Returns true if the clocks differ so much that one side refused the other's frames.
+    pub fn refuses_clock(&self) -> bool {
+        self.reachability.clock_vote.is_some()
+    }
+
+    /// Returns true if the peer has accepted our clock as right since the clock was last in doubt.
+    pub fn confirms_clock(&self) -> bool {
+        self.has_contact_since_doubt() && !self.refuses_clock()
+    }
+
+    /// Returns true if the peer has sent a message since our clock was last in doubt.
+    pub(super) fn has_contact_since_doubt(&self) -> bool {
+        self.reachability.contact_since_doubt
+    }
+
+    /// Our clock is in doubt: only the peer can confirm it, so it is contacted at once.
+    pub(super) fn doubt_clock(&mut self) {
+        (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
+        self.reachability.contact_since_doubt = false;
+    }
+}

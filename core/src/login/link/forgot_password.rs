@@ -1,0 +1,75 @@
+//! Reset links that users request themselves, on the page "Forgot your password?".
+
+use super::{Link, LinkCreator, LinkPayload, LinkPurpose};
+use crate::mutants::{self, Mutant};
+use crate::request::{Context, Outcome, Question};
+use crate::state::{Activity, Client, View};
+
+/// Makes a link for a user who forgot their password, if they may help themselves: they have a verified address, and a password here or no way to
+/// sign in yet. Administrators need the help of another administrator, and users of a directory or another provider have no password here.
+///
+/// The answer of the server must not reveal whether there was a link.
+pub struct ForgotPassword {
+    /// The login name or e-mail address, as it was typed.
+    pub typed: String,
+}
+
+/// A password reset link that a user requested.
+pub struct RequestedResetLink {
+    /// The login name.
+    pub user: String,
+    /// The user's e-mail address, as it is stored.
+    pub email: String,
+    /// The link.
+    pub link: Link,
+}
+
+/// Like [`ForgotPassword`], for a user who was signing in to an app. The link records the app, so that any browser can
+/// offer the way back to it.
+pub struct ForgotPasswordForApp {
+    /// The login name or email address, as it was typed.
+    pub typed: String,
+    /// The app's client ID. It is ignored if no such app exists.
+    pub app: Option<String>,
+}
+
+pub(super) fn allows_self_reset(view: &View, user: &str) -> bool {
+    let has_password = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
+    view.may_email_links(user) && (has_password || !view.has_sign_in_method(user))
+}
+
+/// No peer is asked: the delay would reveal whether a user exists.
+fn link_for(on: &Context<'_>, typed: &str, app: Option<&str>) -> Option<RequestedResetLink> {
+    let view = on.state;
+    // Stale data may contain an address that is no longer the user's.
+    if !view.may(Activity::Issue(on.now)) && !mutants::on(Mutant::StaleNodeMailsLinks) {
+        return None;
+    }
+    let name = view.find_user(typed)?;
+    let user = view.user(&name).filter(|user| !user.is_disabled && allows_self_reset(view, &name))?;
+    let email = user.profile.verified_address()?.to_owned();
+    let app = app.filter(|id| view.get::<Client>(id).is_some()).map(str::to_owned);
+    let letter = LinkPayload::new(on, &name, user.sub, LinkPurpose::Reset, LinkCreator::SelfService, Some(&email));
+    let link = LinkPayload { app, ..letter }.encrypt(on)?;
+    Some(RequestedResetLink { user: name.to_string(), email, link })
+}
+
+impl Question for ForgotPassword {
+    type Answer = Option<RequestedResetLink>;
+
+    const NAME: &'static str = "forgot_password";
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        Outcome::answer(link_for(on, &self.typed, None))
+    }
+}
+
+impl Question for ForgotPasswordForApp {
+    type Answer = Option<RequestedResetLink>;
+
+    const NAME: &'static str = ForgotPassword::NAME;
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        Outcome::answer(link_for(on, &self.typed, self.app.as_deref()))
+    }
+}

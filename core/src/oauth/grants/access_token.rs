@@ -1,0 +1,438 @@
+//! Builds the access tokens (RFC 9068) of all grants: scopes, audience, lifetime and known cutoffs. Each grant does
+//! its own authorization before it calls this module.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::super::claims::{GROUPS, for_access_token};
+use super::super::keycloak::{roles, scopes, tokens};
+use super::super::mapping::{self, Account, Mapper};
+use super::super::mcp::McpGrant;
+use super::super::mcp::audience::{ServerRecord, limit_scope};
+use super::super::near_miss::{NearMiss, explained};
+use super::super::sealed::PendingPayload;
+use super::super::token::GrantedTokens;
+use super::super::token_user::TokenUser;
+use super::super::{
+    AccessTokenClaims, ActClaim, Audience, Form, OAuthError, authorization_details, client_alg, signer_for,
+};
+use super::GrantRequest;
+use crate::codec;
+use crate::crypto::JwsAlgorithm;
+use crate::request::EarlyExit;
+use crate::state::{ClaimTarget, Client, CutoffSubject, GrantId, JwsSigner, KnownCutoffs, MAX_ACCESS_TTL_S, View};
+use crate::uri;
+
+/// The most targets (`resource`, `audience`) in one request.
+const MAX_TARGETS: usize = 16;
+/// The most bytes of the claims about the user in an access token.
+const MAX_USER_CLAIMS_BYTES: usize = 4096;
+/// Claims about the user are added only up to this payload size. With its encoding, header and signature, the token
+/// then stays below [`crate::oauth::MAX_TOKEN_BYTES`], and fits the 8 KiB that proxies allow for a header line.
+const MAX_PAYLOAD_BYTES: usize = 5600;
+/// The same for an app with claim mappings, whose tokens stay below [`crate::oauth::MAX_MAPPED_TOKEN_BYTES`].
+const MAX_MAPPED_PAYLOAD_BYTES: usize = 10_800;
+/// An upper bound for the bytes that encryption and its name add to the claim `person`.
+const PERSON_OVERHEAD_BYTES: usize = 128;
+/// The space reserved for the custom claims that the password login adds to its tokens.
+const PASSWORD_LOGIN_BYTES: usize = 2560;
+
+/// The audience of a token: one name, or a list.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(super) enum AudienceRef<'a> {
+    One(&'a str),
+    Many(Vec<&'a str>),
+}
+
+impl AudienceRef<'_> {
+    /// All names in it.
+    pub fn names(&self) -> &[&str] {
+        match self {
+            AudienceRef::One(one) => std::slice::from_ref(one),
+            AudienceRef::Many(all) => all,
+        }
+    }
+}
+
+impl From<AudienceRef<'_>> for Audience {
+    fn from(audience: AudienceRef<'_>) -> Audience {
+        match audience {
+            AudienceRef::One(one) => Audience::One(one.to_owned()),
+            AudienceRef::Many(all) => Audience::Many(all.into_iter().map(str::to_owned).collect()),
+        }
+    }
+}
+
+/// The party that an access token represents.
+pub(super) enum TokenSubject<'a> {
+    /// The client itself.
+    Client,
+    /// Another service, whose token the client exchanged (RFC 8693).
+    Service {
+        /// Its subject.
+        sub: &'a str,
+        /// The cutoffs that the new token lists as known, so that they do not revoke it.
+        known: &'a KnownCutoffs,
+    },
+    /// A user, under a grant.
+    User {
+        /// The user's identity.
+        user: &'a TokenUser,
+        /// The resources that the grant is for; empty means those of the client.
+        resources: &'a [String],
+        /// The subject identifier, as the client knows it.
+        sub: &'a str,
+        /// The grant.
+        grant: GrantId,
+        /// The cutoffs that were known when the user signed in.
+        known: &'a KnownCutoffs,
+        /// The authorization details of the grant (RFC 9396).
+        details: &'a [Value],
+    },
+}
+
+impl TokenSubject<'_> {
+    fn user(&self) -> Option<&TokenUser> {
+        match self {
+            TokenSubject::User { user, .. } => Some(user),
+            TokenSubject::Service { .. } | TokenSubject::Client => None,
+        }
+    }
+
+    fn mapper<'a>(&'a self, request: &'a GrantRequest<'_>, scope: &'a str) -> Option<Mapper<'a>> {
+        let account = match self {
+            TokenSubject::User { user, .. } => Account::User(&user.name),
+            TokenSubject::Client => Account::Service,
+            TokenSubject::Service { .. } => Account::Other,
+        };
+        Mapper::new(request.on.state, (&request.caller.id, request.caller.client), account, scope)
+    }
+
+    fn server_records(&self) -> &[ServerRecord] {
+        match self {
+            TokenSubject::User { user, .. } => user.servers.as_deref().unwrap_or_default(),
+            TokenSubject::Service { .. } | TokenSubject::Client => &[],
+        }
+    }
+}
+
+/// The scopes, the audience, the lifetime and further limits of a token.
+pub(super) struct TokenLimits<'a> {
+    /// The space-separated scopes.
+    pub scope: Option<String>,
+    /// The audience.
+    pub aud: AudienceRef<'a>,
+    /// The lifetime in seconds.
+    pub expires_in: u64,
+    /// The party that acts on behalf of the subject (RFC 8693, section 4.1).
+    pub act: Option<ActClaim>,
+    /// The client of the first token in a chain of token exchanges, or the MCP server that the token is for.
+    pub origin: Option<&'a str>,
+    /// The authorization details (RFC 9396).
+    pub details: Vec<Value>,
+}
+
+/// An access token for the calling client, to be signed: with the audience that the grant and the request allow, and the lifetime from the
+/// client's profile.
+pub(super) fn issue(
+    request: &GrantRequest<'_>,
+    owner: &TokenSubject<'_>,
+    scope: Option<String>,
+) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
+    let GrantRequest { on, caller, form, .. } = request;
+    let with_roles = |user| {
+        roles::extend_audience(
+            on.state,
+            (&caller.id, caller.client),
+            user,
+            allowed_audiences(on.state, caller.client),
+        )
+    };
+    let allowed: Cow<'_, [String]> = match owner {
+        TokenSubject::User { resources, .. } if !resources.is_empty() => Cow::Borrowed(*resources),
+        _ if caller.client.maps_claims() => {
+            mapped_audience(request, owner, scope.as_deref().unwrap_or_default()).into()
+        }
+        TokenSubject::User { user: person, .. } if caller.client.is_from_keycloak() => {
+            with_roles(Some(&*person.name)).into()
+        }
+        TokenSubject::Client if caller.client.is_from_keycloak() => with_roles(None).into(),
+        TokenSubject::User { .. } | TokenSubject::Service { .. } | TokenSubject::Client => {
+            allowed_audiences(on.state, caller.client).into()
+        }
+    };
+    let allowed = match owner {
+        TokenSubject::User { user: person, .. } => without_denied_apps(on.state, person, &allowed),
+        TokenSubject::Service { .. } | TokenSubject::Client => Cow::Borrowed(&*allowed),
+    };
+    let (aud, expires_in) = (audience(&*allowed, form)?, ttl_s(on.state, caller.client));
+    let details = match owner {
+        TokenSubject::User { details: granted, .. } => authorization_details::narrow(caller.client, form, granted)?,
+        TokenSubject::Client => {
+            authorization_details::for_client(caller.client, form).map_err(authorization_details::invalid_details)?
+        }
+        TokenSubject::Service { .. } => Vec::new(),
+    };
+    issue_within(request, owner, TokenLimits { scope, aud, expires_in, act: None, origin: None, details })
+}
+
+/// The audience of an app with claim mappings.
+fn mapped_audience(request: &GrantRequest<'_>, owner: &TokenSubject<'_>, scope: &str) -> Vec<String> {
+    let (view, app, person) = (request.on.state, request.caller.client, owner.user());
+    let mut all = app.audience.clone();
+    if app.is_from_keycloak()
+        && app.mapped_claims_only != Some(true)
+        && !matches!(owner, TokenSubject::Service { .. })
+    {
+        let user = person.map(|person| &*person.name);
+        all = roles::extend_audience(view, (&request.caller.id, app), user, allowed_audiences(view, app));
+    }
+    if let Some(mapper) = owner.mapper(request, scope) {
+        let is_allowed = |name: &str| person.is_none_or(|person| !is_denied(view, person, name));
+        mapper.extend_audience(ClaimTarget::AccessToken, &mut all, is_allowed);
+    }
+    all.retain(|name| person.is_none_or(|person| !is_denied(view, person, name)));
+    let may_be_empty = app.is_from_keycloak() && app.mapped_claims_only == Some(true);
+    // RFC 9068 requires an audience, whereas Keycloak's format does not.
+    if all.is_empty() && !may_be_empty { vec![view.config.issuer.clone()] } else { all }
+}
+
+/// Whether an audience names an app or an MCP server that the user may not use.
+pub(super) fn is_denied(view: &View, user: &TokenUser, audience: &str) -> bool {
+    view.get::<Client>(audience).is_some() && !user.may_use(view, audience)
+        || view.denied_mcp_server(&user.name, audience, user.is_mfa()).is_some()
+}
+
+/// The granted scopes without those that require a role which the owner lacks.
+fn permitted_scope(request: &GrantRequest<'_>, owner: &TokenSubject<'_>, scope: String) -> Option<String> {
+    if request.caller.client.keycloak_scope_roles.is_none() {
+        return Some(scope);
+    }
+    Some(owner.mapper(request, &scope)?.permitted_scope(&scope)).filter(|scope| !scope.is_empty())
+}
+
+/// An access token for the MCP server of a grant, with those of its scopes that the server still has.
+pub(super) fn issue_for_mcp(
+    request: &GrantRequest<'_>,
+    owner: &TokenSubject<'_>,
+    (id, server): (&str, &Client),
+    scope: &str,
+) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
+    let GrantRequest { on, caller, form, .. } = request;
+    McpGrant::check_targets(server, form)?;
+    let scope = Some(McpGrant::token_scope(server, scope, None)?).filter(|scope| !scope.is_empty());
+    let aud = AudienceRef::One(server.mcp_resource.as_deref().unwrap_or_default());
+    // Without a refresh token, the end of a grant is remembered only for the lifetime of the client's own tokens.
+    let limit_s =
+        if caller.client.grants.contains("refresh_token") { u64::MAX } else { ttl_s(on.state, caller.client) };
+    let expires_in = ttl_s(on.state, server).min(limit_s);
+    // As the token's origin, the server's deletion and cutoffs end it.
+    issue_within(
+        request,
+        owner,
+        TokenLimits { scope, aud, expires_in, act: None, origin: Some(id), details: Vec::new() },
+    )
+}
+
+/// An audience without the client IDs and MCP server URLs of apps that the user may not use, since such an app may verify tokens offline.
+/// If nothing remains, the audience is the issuer.
+fn without_denied_apps<'a>(view: &'a View, user: &TokenUser, audience: &'a [String]) -> Cow<'a, [String]> {
+    let is_barred = |name: &String| is_denied(view, user, name);
+    if !audience.iter().any(is_barred) {
+        return Cow::Borrowed(audience);
+    }
+    let rest: Vec<String> = audience.iter().filter(|name| !is_barred(name)).cloned().collect();
+    if rest.is_empty() { Cow::Borrowed(std::slice::from_ref(&view.config.issuer)) } else { Cow::Owned(rest) }
+}
+
+/// An access token for the calling client, to be signed, within these limits.
+pub(super) fn issue_within(
+    request: &GrantRequest<'_>,
+    owner: &TokenSubject<'_>,
+    limits: TokenLimits<'_>,
+) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
+    let GrantRequest { on, caller, signer, binding, .. } = request;
+    let TokenLimits { scope, aud, expires_in, act, origin, details } = limits;
+    let (view, now) = (on.state, on.now.wall);
+    let scope = scope.and_then(|scope| permitted_scope(request, owner, scope));
+    let scope = scope.and_then(|scope| limit_scope(view, aud.names(), owner.server_records(), scope));
+    let (sub, known, grant, user) = match owner {
+        TokenSubject::Client => {
+            let known = view.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(&caller.id)]);
+            (view.service_subject(caller.client).unwrap_or(&caller.id), known, None, None)
+        }
+        TokenSubject::Service { sub, known } => (*sub, (*known).clone(), None, None),
+        TokenSubject::User { user, sub, grant, known, .. } => {
+            let user = PendingPayload::unsigned(on, user.kind(), &user.for_audience(view, aud.names()));
+            let user = user.ok_or_else(|| OAuthError::temporarily_unavailable("this node has no wrapping key"))?;
+            (*sub, (*known).clone(), Some(URL_SAFE_NO_PAD.encode(grant.0)), Some(user))
+        }
+    };
+    let mut claims = AccessTokenClaims {
+        iss: view.access_token_issuer(caller.client),
+        cluster_issuer: caller.client.is_from_keycloak().then(|| view.config.issuer.clone()),
+        sub: sub.to_owned(),
+        aud: aud.into(),
+        client_id: caller.id.to_string(),
+        exp: now.seconds().saturating_add(expires_in),
+        iat: now.seconds(),
+        nbf: None,
+        jti: URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>()),
+        scope,
+        cut: cutoffs(&known),
+        grant,
+        person: None,
+        act,
+        origin: origin.map(str::to_owned),
+        cnf: binding.cloned(),
+        authorization_details: details,
+    };
+    let (user_claims, lacks_groups) = account_claims(request, owner, &claims);
+    claims.scope = claims.scope.take().and_then(|scope| scopes::listed(caller.client, scope));
+    let keycloak_signer = keycloak_signer(view, caller.client)?;
+    Ok(GrantedTokens {
+        claims,
+        user_claims,
+        person: user,
+        extra_claims: BTreeMap::new(),
+        signer: (*signer).clone(),
+        keycloak_signer,
+        refresh_envelope: None,
+        id_token: None,
+        session_state: None,
+        lacks_groups: lacks_groups.then(|| caller.id.to_string()),
+        refresh_token: None,
+        kept_refresh_token: None,
+        issued_token_type: None,
+    })
+}
+
+/// The key for the access tokens of an app from Keycloak: RS256 if its ID tokens use that, otherwise ES256.
+fn keycloak_signer(view: &View, client: &Client) -> Result<Option<JwsSigner>, OAuthError> {
+    let rsa =
+        || client_alg(client, &client.id_token_signed_response_alg).filter(|it| *it == JwsAlgorithm::Rs256.name());
+    client.is_from_keycloak().then(|| signer_for(view, rsa())).transpose()
+}
+
+/// The claims about the user or service account that fit into a token, and whether the groups were left out.
+fn account_claims(
+    request: &GrantRequest<'_>,
+    owner: &TokenSubject<'_>,
+    token: &AccessTokenClaims,
+) -> (Map<String, Value>, bool) {
+    let (view, caller, person) = (request.on.state, request.caller, owner.user());
+    let budget = |payload_bytes: usize| {
+        let sealed = person.map_or(0, |person| codec::to_cbor(person).len() * 4 / 3 + PERSON_OVERHEAD_BYTES);
+        let reserved = if caller.id == view.config.tokens.password_login { PASSWORD_LOGIN_BYTES } else { 0 };
+        let reserved = reserved + if caller.client.is_from_keycloak() { tokens::RESERVED_BYTES } else { 0 };
+        payload_bytes.saturating_sub(json_bytes(token) + sealed + reserved)
+    };
+    let user = person.map(|person| &*person.name);
+    if let Some(mapper) = Mapper::of_token(view, caller.client, token, user) {
+        let claims = mapper.access_claims(ClaimTarget::AccessToken, token);
+        return fit_claims(claims, budget(MAX_MAPPED_PAYLOAD_BYTES).min(mapping::MAX_CLAIMS_BYTES));
+    }
+    let claims = user.map(|user| for_access_token(view, caller.client, user, token.scope.as_deref()));
+    let claims = claims.filter(|claims| !claims.is_empty());
+    let (mut claims, lacks_groups) = claims
+        .map(|claims| fit_claims(claims, budget(MAX_PAYLOAD_BYTES).min(MAX_USER_CLAIMS_BYTES)))
+        .unwrap_or_default();
+    if caller.client.is_from_keycloak() {
+        claims.extend(tokens::access_claims(view, caller.client, token));
+    }
+    (claims, lacks_groups)
+}
+
+/// Drops claims until the rest fit into `budget` bytes, and reports whether the groups were dropped. The largest
+/// claims go first, and always entirely, because a service could mistake a truncated list for a complete one.
+pub(super) fn fit_claims(mut claims: Map<String, Value>, mut budget: usize) -> (Map<String, Value>, bool) {
+    let mut sizes: Vec<(usize, String)> = claims.iter().map(|claim| (json_bytes(&claim), claim.0.clone())).collect();
+    sizes.sort_unstable();
+    let mut lacks_groups = false;
+    for (size, name) in sizes {
+        if size <= budget {
+            budget -= size;
+        } else {
+            claims.remove(&name);
+            lacks_groups |= name == GROUPS;
+        }
+    }
+    (claims, lacks_groups)
+}
+
+fn json_bytes(value: &impl Serialize) -> usize {
+    serde_json::to_vec(value).expect("claims are valid JSON").len()
+}
+
+/// The cutoffs that were known when the token was issued, as a claim; most tokens have none.
+fn cutoffs(known: &KnownCutoffs) -> Option<String> {
+    (!known.is_empty()).then(|| known.to_text())
+}
+
+pub(super) fn ttl_s(view: &View, client: &Client) -> u64 {
+    let ttl_s = client.access_token_ttl_s.map_or(view.access_ttl().as_secs(), u64::from);
+    ttl_s.clamp(1, u64::from(MAX_ACCESS_TTL_S))
+}
+
+/// All audiences that a client's tokens may have.
+pub(in crate::oauth) fn allowed_audiences<'a>(view: &'a View, client: &'a Client) -> &'a [String] {
+    let issuer = std::slice::from_ref(&view.config.issuer);
+    if client.audience.is_empty() { issuer } else { client.audience.as_slice() }
+}
+
+/// The targets that a request names (`resource` of RFC 8707, `audience` of RFC 8693). All of them have to be allowed.
+pub(in crate::oauth) fn targets<'a>(
+    allowed: impl IntoIterator<Item = &'a String> + Copy,
+    form: &Form,
+) -> Result<Vec<&'a str>, OAuthError> {
+    let mut named = Vec::new();
+    for target in form.all("resource").chain(form.all("audience")) {
+        let target = find_target(allowed, target).ok_or_else(|| {
+            OAuthError::invalid_target(explained!(
+                "a requested resource or audience is not allowed for this client",
+                NearMiss::among(allowed, target)
+            ))
+        })?;
+        if named.len() == MAX_TARGETS {
+            return Err(OAuthError::invalid_target("at most 16 resources may be requested"));
+        }
+        if !named.contains(&target) {
+            named.push(target);
+        }
+    }
+    Ok(named)
+}
+
+/// The allowed target that a request names, by the same text or else by an equivalent URL. The result has the registered
+/// spelling, because resource servers and access rules compare `aud` exactly.
+pub(in crate::oauth) fn find_target<'a>(
+    allowed: impl IntoIterator<Item = &'a String> + Copy,
+    requested: &str,
+) -> Option<&'a str> {
+    let equivalent = || {
+        let requested = uri::normalized(requested)?;
+        allowed.into_iter().find(|allowed| uri::normalized(allowed).as_ref() == Some(&requested))
+    };
+    allowed.into_iter().find(|allowed| *allowed == requested).or_else(equivalent).map(String::as_str)
+}
+
+/// The audience of a token: the targets that the request names, or all that are allowed.
+pub(super) fn audience<'a>(
+    allowed: impl IntoIterator<Item = &'a String> + Copy,
+    form: &Form,
+) -> Result<AudienceRef<'a>, OAuthError> {
+    let mut named = targets(allowed, form)?;
+    if named.is_empty() {
+        named.extend(allowed.into_iter().map(String::as_str));
+    }
+    Ok(match named.as_slice() {
+        [one] => AudienceRef::One(one),
+        _ => AudienceRef::Many(named),
+    })
+}

@@ -1,0 +1,173 @@
+//! Tracks pending writes and the effects that wait for them. Effects are released in order as writes become durable.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use crate::config::MAX_WAITING;
+use crate::crdt::{Cursor, NodeId, VersionVector};
+use crate::gossip::{ExchangeId, Gossip, Peer, PeerDigests};
+use crate::replica::expulsion_notice::ExpelledPeer;
+use crate::replica::requests::OpenQuestion;
+use crate::replica::{CallId, Fact, WriteId};
+use crate::request::{AnyAnswer, WriteConcern};
+use crate::state::View;
+use crate::time::Tick;
+use crate::wire::message::Nonce;
+
+/// An effect that must not happen before a write is durable.
+pub enum DeferredEffect {
+    /// A request to answer or to decide again, possibly after peers have also stored the change.
+    Answer { call: CallId, answer: Continuation, concern: Option<WriteConcern>, basis: ChangeScope },
+    /// The reply to a peer's round.
+    RoundReply { call: CallId, peer: NodeId, nonce: Nonce, comparison: PeerDigests },
+    /// The end of a round that we opened.
+    RoundEnd { peer: NodeId, exchange: ExchangeId, comparison: PeerDigests },
+    /// A fact that reports the change, for logs and metrics.
+    Note(Fact),
+    /// The final message to a node that the change expels.
+    ExpulsionNotice(ExpelledPeer),
+}
+
+/// What happens once enough nodes have stored a change.
+pub enum Continuation {
+    /// This response is sent to the caller.
+    Answer(AnyAnswer),
+    /// The question is decided again.
+    Decide(Box<OpenQuestion>),
+}
+
+/// The reasons to contact peers, or to run maintenance, after a write.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WriteTriggers {
+    /// A change that was made here.
+    pub local: bool,
+    /// A change that was merged.
+    pub merged: bool,
+    /// A local change whose replication is not urgent.
+    pub lazy: bool,
+    /// Keys, their metadata or node records changed, so maintenance may be due at once.
+    pub upkeep: bool,
+}
+
+/// A write that is under way, and what waits for it.
+pub struct PendingWrite {
+    pub id: WriteId,
+    pub view: Arc<View>,
+    pub triggers: WriteTriggers,
+    pub deferred: Vec<DeferredEffect>,
+}
+
+/// The pending writes, oldest first.
+#[derive(Default)]
+pub struct WriteQueue {
+    last: WriteId,
+    in_flight: VecDeque<PendingWrite>,
+    waiting: usize,
+}
+
+impl WriteQueue {
+    /// Adds a write, with everything that waits for it.
+    pub fn push(&mut self, view: Arc<View>, triggers: WriteTriggers, deferred: Vec<DeferredEffect>) -> WriteId {
+        self.last = WriteId(self.last.0 + 1);
+        self.waiting += deferred.len();
+        self.in_flight.push_back(PendingWrite { id: self.last, view, triggers, deferred });
+        self.last
+    }
+
+    /// Lets answers wait for the last open write, because they were decided on data that is not durable yet. If no write is
+    /// open, it returns them.
+    pub fn attach_to_last(&mut self, deferred: Vec<DeferredEffect>) -> Vec<DeferredEffect> {
+        match self.in_flight.back_mut() {
+            Some(entry) => {
+                self.waiting += deferred.len();
+                entry.deferred.extend(deferred);
+                Vec::new()
+            }
+            None => deferred,
+        }
+    }
+
+    /// Removes and returns the writes up to this one, because they are durable, the oldest first.
+    ///
+    /// # Panics
+    /// If this write was never asked for.
+    pub fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
+        assert!(id <= self.last, "a write is reported that was never asked for");
+        let mut done = Vec::new();
+        while let Some(entry) = self.in_flight.pop_front_if(|entry| entry.id <= id) {
+            self.waiting -= entry.deferred.len();
+            done.push(entry);
+        }
+        done
+    }
+
+    /// Gives up all open writes after a disk failure. Returns everything that waited for them.
+    pub fn fail(&mut self) -> Vec<DeferredEffect> {
+        self.waiting = 0;
+        self.in_flight.drain(..).flat_map(|entry| entry.deferred).collect()
+    }
+
+    /// Whether no more callers can wait.
+    pub fn is_full(&self) -> bool {
+        self.waiting >= MAX_WAITING
+    }
+}
+
+/// The kinds of data that a change modified. It is replicated to a peer once the peer has the data of each kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ChangeScope {
+    /// Cells.
+    pub cells: bool,
+    /// Expiring entries.
+    pub entries: bool,
+    /// This node's own record.
+    pub record: bool,
+    /// Data that is never sent to peers.
+    pub local: bool,
+    /// The greatest number among the cutoffs that the change wrote, or 0.
+    pub last_cutoff: u64,
+}
+
+impl ChangeScope {
+    /// Whether anything changed at all.
+    pub fn changed(self) -> bool {
+        self != ChangeScope::default()
+    }
+}
+
+/// A caller that waits for its change to be replicated.
+pub struct WaitingCaller {
+    pub call: CallId,
+    pub answer: Continuation,
+    pub last_cutoff: u64,
+    /// The number of peers that must store the change.
+    pub wanted: usize,
+    pub changed: bool,
+    pub until: Tick,
+    pub needed: AckRequirement,
+}
+
+/// The data that a peer must acknowledge before a change counts as replicated to it.
+pub struct AckRequirement {
+    /// These operations.
+    pub vector: VersionVector,
+    /// The peer must hold the expiring entries up to this cursor.
+    pub arrivals: Cursor,
+    /// The peer must hold this version of this node's record.
+    pub record: u64,
+    /// The peer must have this node's audit entries up to this number.
+    pub audit: u64,
+    /// True if the peer must also have sent all of its own expiring entries: one of them may invalidate the answer.
+    pub needs_peer_entries: bool,
+}
+
+impl AckRequirement {
+    /// The peers that acknowledged all of the needed data.
+    pub fn acked_peers(&self, gossip: &Gossip) -> Vec<NodeId> {
+        let has_acked = |peer: &&Peer| {
+            let has_acked = peer.acknowledged(&self.vector, self.arrivals) && peer.our_record() >= self.record;
+            has_acked && peer.has_audit_entries(self.audit) && !(self.needs_peer_entries && peer.has_more_arrivals())
+        };
+        gossip.peers.values().filter(has_acked).map(|peer| peer.node).collect()
+    }
+}

@@ -1,0 +1,299 @@
+//! Runs callers' requests. Each is decided on the newest state, and its response is released once that state is
+//! durable. The replica is independent of the request types: it applies their changes, fetches missing data from
+//! peers and delegates slow work.
+
+use std::time::Duration;
+
+use super::audit::AuditDraft;
+use super::parts::{ChangeScope, Continuation, DeferredEffect, PullResult};
+use super::{CallId, Effect, Fact, Replica};
+use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
+use crate::login::CredentialNotice;
+use crate::login::exposure::{Channel, end_acceptances};
+use crate::mutants::{self, Mutant};
+use crate::request::{
+    Actor, AnyAnswer, AnyQuestion, Change, Context, Outcome, RequiredAcks, Unavailable, Work, WorkResult,
+    WorkResults, WriteConcern,
+};
+use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
+
+/// How often one request may be deferred, counting both peer lookups and slow work.
+const MAX_DELAYS: usize = 8;
+/// The same for calls to an upstream provider, which may return three lists page by page.
+const MAX_CALLS: usize = MAX_DELAYS + 3 * crate::config::MAX_GITHUB_PAGES;
+
+/// The default write concern for changes that end a grant: wait briefly for reachable peers to store them.
+const REACHABLE_CONCERN: WriteConcern =
+    WriteConcern { holders: RequiredAcks::Reachable, within: Duration::from_millis(200) };
+
+/// The write concern for changes that a majority must store before a decision. An app waits this long for its tokens
+/// without retrying.
+const MAJORITY_CONCERN: WriteConcern = WriteConcern { holders: RequiredAcks::Majority, within: CLAIM_TIMEOUT };
+
+const ONLY_RESTRICTIONS: &str = "this node's data may be outdated, so it accepts only restrictions such as `symbolon \
+                                 user disable`: see `symbolon status`, or use another node";
+
+/// A request that has not been decided yet.
+#[derive(Debug)]
+pub(super) struct OpenQuestion {
+    pub actor: Actor,
+    pub question: Box<dyn AnyQuestion>,
+    pub concern: Option<WriteConcern>,
+    pub known: WorkResults,
+    delays: usize,
+}
+
+impl Replica {
+    pub(super) fn ask(
+        &mut self,
+        call: CallId,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) {
+        match self.journal.is_full() || self.questions.is_full() {
+            true => self.answer(call, Err(Unavailable::Busy), Default::default()),
+            false => {
+                self.decide(call, OpenQuestion { actor, question, concern, known: WorkResults::default(), delays: 0 })
+            }
+        }
+    }
+
+    /// Checks that this node may make these changes now.
+    fn check_writable(&self, pending: &OpenQuestion, changes: &[Change]) -> Result<(), Unavailable> {
+        let has_timestamp = |change: &Change| {
+            !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Resume(_) | Change::Audit)
+        };
+        let kind = match changes.iter().any(has_timestamp) {
+            true => pending.question.write_kind().min(WriteKind::Restriction),
+            false => WriteKind::Recovery,
+        };
+        if !changes.is_empty() && !self.journal.durable().may(Activity::Write(kind)) {
+            return Err(self.unavailable());
+        }
+        match kind == WriteKind::Recovery || self.clock.allows_writes(&self.gossip) {
+            true => Ok(()),
+            false => Err(Unavailable::Down("no peer has confirmed this node's clock yet".into())),
+        }
+    }
+
+    /// The error for a request that the node's condition forbids.
+    fn unavailable(&self) -> Unavailable {
+        Unavailable::Down(match self.journal.failure() {
+            Some(reason) => reason.clone(),
+            None if self.clock.is_doubtful() => {
+                "this node's clock may be wrong: check its time synchronization".into()
+            }
+            None if self.is_recovering() || self.is_absent() => ONLY_RESTRICTIONS.into(),
+            None => "this node is not ready".into(),
+        })
+    }
+
+    /// Decides a question on the newest state, or starts what it has to wait for.
+    pub(super) fn decide(&mut self, call: CallId, mut pending: OpenQuestion) {
+        // Only the operator's authority does not depend on the replicated state.
+        if pending.actor != Actor::Operator && !self.journal.durable().may(Activity::Validate) {
+            return self.answer(call, Err(Unavailable::Down("this node is not ready".into())), Default::default());
+        }
+        let state = self.newest();
+        let context = Context { state: &state, known: &pending.known, now: self.clock.now(), crypto: &self.crypto };
+        let outcome = pending.question.decide_any(&context);
+        pending.delays += 1;
+        pending.known.wait_since(self.clock.wall());
+        let max_delays = if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_CALLS } else { MAX_DELAYS };
+        match outcome {
+            Outcome::Done { answer, mut changes } => {
+                Channel::Session.record(&state, &mut changes);
+                end_acceptances(&state, &mut changes);
+                self.apply_and_respond(call, &pending, answer, changes);
+            }
+            Outcome::Missing(wanted, answer) if pending.known.is_not_found(&wanted) => {
+                self.apply_and_respond(call, &pending, answer, Vec::new());
+            }
+            // The refusal of a guess stands, even if the user's data keeps changing.
+            Outcome::Missing(wanted, answer)
+                if wanted.quorum == LookupQuorum::None && pending.delays + 2 > max_delays =>
+            {
+                self.apply_and_respond(call, &pending, answer, Vec::new());
+            }
+            Outcome::Missing(..) | Outcome::Work(_) if pending.delays > max_delays => {
+                self.answer(call, Err(Unavailable::Busy), Default::default());
+            }
+            Outcome::Missing(wanted, _) => self.look_up(call, wanted, pending),
+            Outcome::Work(Work::Settle(changes)) => self.commit_to_majority(call, pending, changes),
+            Outcome::Work(Work::Arbitrate(request)) => self.arbitrate(call, pending, request),
+            Outcome::Work(work) => {
+                self.questions.begin_work(call, pending);
+                self.out.push(Effect::Work { call, work });
+            }
+        }
+    }
+
+    /// The newest state: the durable view with the cells and entries that are still being written. Keys and readiness are those of the
+    /// durable view, since new keys may not be durable yet. After a disk failure this is the durable view alone.
+    pub(super) fn newest(&self) -> View {
+        let durable = View::clone(self.journal.durable());
+        if self.journal.has_failed() {
+            return durable;
+        }
+        let View { read, cells, aliases, settings, merges, entries, pinned, roster, .. } =
+            self.journal.head().clone();
+        View { read, cells, aliases, settings, merges, entries, pinned, roster, ..durable }
+    }
+
+    /// Resumes a request after its slow work. `None` means that the work was rejected because the queue was full.
+    pub(super) fn on_work_done(&mut self, call: CallId, outcome: Option<WorkResult>) {
+        let Some(mut pending) = self.questions.end_work(call) else {
+            return;
+        };
+        match outcome {
+            Some(result) => {
+                pending.known.learn(result);
+                self.decide(call, pending);
+            }
+            None => self.answer(call, Err(Unavailable::Busy), Default::default()),
+        }
+    }
+
+    /// Resumes a request after a peer lookup.
+    pub(super) fn on_lookup_done(
+        &mut self,
+        call: CallId,
+        mut pending: OpenQuestion,
+        wanted: MissingData,
+        found: PullResult,
+    ) {
+        match found {
+            PullResult::Newer => self.decide(call, pending),
+            PullResult::Inconclusive if wanted.quorum != LookupQuorum::None && !mutants::on(Mutant::UnheardIsNo) => {
+                self.answer(call, Err(Unavailable::Unheard), Default::default());
+            }
+            PullResult::NotFound | PullResult::Inconclusive => {
+                pending.known.record_not_found(wanted);
+                self.decide(call, pending);
+            }
+        }
+    }
+
+    /// Applies changes that a majority must store before the request is decided again.
+    fn commit_to_majority(&mut self, call: CallId, pending: OpenQuestion, changes: Vec<Change>) {
+        if let Err(error) = self.check_writable(&pending, &changes) {
+            return self.answer(call, Err(error), Default::default());
+        }
+        let (mut basis, draft) = (ChangeScope::default(), self.draft_audit(&pending, &changes));
+        let notices = CredentialNotice::all_for(&changes, self.journal.head());
+        changes.into_iter().for_each(|change| self.apply_change(change, &mut basis));
+        self.notify(notices);
+        self.audit_change(&pending, &basis, draft);
+        let answer = Continuation::Decide(Box::new(pending));
+        self.journal.defer(DeferredEffect::Answer { call, answer, concern: Some(MAJORITY_CONCERN), basis });
+    }
+
+    /// Decides a request again after its preliminary changes. `is_settled` is true if a majority has stored them.
+    pub(super) fn decide_settled(&mut self, call: CallId, mut pending: OpenQuestion, is_settled: bool) {
+        pending.known.learn(WorkResult::Settled(is_settled));
+        self.decide(call, pending);
+    }
+
+    /// Applies a request's changes and defers its response until they are durable. A read-only response also waits if
+    /// it depends on data that is still being written.
+    fn apply_and_respond(&mut self, call: CallId, pending: &OpenQuestion, answer: AnyAnswer, changes: Vec<Change>) {
+        if let Err(error) = self.check_writable(pending, &changes) {
+            return self.answer(call, Err(error), Default::default());
+        }
+        // The response waits for reachable peers to store the end of the grant. An attacker with a stolen code or
+        // token thus learns of the revocation only when those peers reject it too.
+        let ends_grant = changes.iter().any(Change::ends_grant);
+        let concern = pending.concern.or(ends_grant.then_some(REACHABLE_CONCERN));
+        let mut basis = ChangeScope::default();
+        let draft = self.draft_audit(pending, &changes);
+        // Spending a single-use factor is part of a sign-in, which has its own audit entry.
+        let is_audited = !changes.iter().all(Change::spends_factor);
+        let notices = CredentialNotice::all_for(&changes, self.journal.head());
+        for change in changes {
+            self.apply_change(change, &mut basis);
+        }
+        self.notify(notices);
+        if basis.changed() && self.recovery.awaited_since().is_some() {
+            self.record_imports(); // The request may have created a user whom the users file also names.
+        }
+        if is_audited {
+            self.audit_change(pending, &basis, draft);
+        }
+        let skips_wait = mutants::on(Mutant::ReadsDoNotWait) && !basis.changed();
+        let held = DeferredEffect::Answer { call, answer: Continuation::Answer(answer), concern, basis };
+        if skips_wait { self.release(held) } else { self.journal.defer(held) }
+    }
+
+    /// Adds an audit entry for a caller's change, and logs the change once it is durable.
+    fn audit_change(&mut self, pending: &OpenQuestion, basis: &ChangeScope, draft: AuditDraft) {
+        if !basis.changed() {
+            return;
+        }
+        let (request, subject) = (draft.action, draft.entry.subject.clone());
+        if !mutants::on(Mutant::TrailForgotten) {
+            self.commit_audit(draft, basis.cells);
+        }
+        self.journal.defer(DeferredEffect::Note(Fact::Changed { actor: pending.actor.clone(), request, subject }));
+    }
+
+    /// Applies one change, and records in `basis` which kinds of data it modified.
+    pub(super) fn apply_change(&mut self, change: Change, basis: &mut ChangeScope) {
+        match change {
+            Change::Put(cell, value) => {
+                self.write(cell, value);
+                basis.cells = true;
+            }
+            Change::Remove(cell) => basis.cells |= self.remove(cell),
+            Change::Void { entry, expiry, owner } => {
+                // Beyond the owner's quota, a single cutoff replaces further entries, which bounds the replicated
+                // state.
+                let over_quota =
+                    owner.filter(|owner| !self.questions.try_charge(*owner, MAX_VOIDED, self.clock.tick()));
+                basis.entries |= match over_quota {
+                    Some(owner) => self.cut_off(owner, self.clock.wall().after(CUTOFF_TTL)),
+                    None => self.journal.revoke(entry, expiry, self.clock.wall()),
+                };
+            }
+            Change::Enter { entry, value, expiry, owner } => {
+                basis.entries |= self.journal.add_entry(expiry, entry, value, true) && !entry.kind.is_best_effort();
+                let over_quota =
+                    owner.filter(|owner| !self.questions.try_charge(*owner, MAX_REDEEMED, self.clock.tick()));
+                if let Some(owner) = over_quota {
+                    basis.entries |= self.cut_off(owner, self.clock.wall().after(CUTOFF_TTL));
+                }
+            }
+            Change::CutOff(entry) => self.cut_off_for_request(self.journal.replica_id().node, entry, basis),
+            Change::CutOffForFirstFactor(entry) => self.cut_off_for_request(FIRST_FACTOR_AUTHOR, entry, basis),
+            Change::AddWrappingKey(key) => {
+                let (cells, record) = self.add_wrapping_key(key, "set");
+                basis.cells |= cells;
+                basis.record |= record;
+            }
+            Change::ReplaceWrappingKeys => {
+                self.replace_wrapping_keys();
+                basis.cells = true;
+                basis.record = true;
+            }
+            Change::AcceptDatabase => {
+                self.accept_database(self.clock.wall());
+                (basis.cells, basis.entries, basis.record) = (true, true, true);
+            }
+            Change::Resume(peer) => {
+                self.stop_waiting_for_peers(peer);
+                basis.local = true;
+            }
+            Change::Audit => basis.local = true,
+            Change::Pin(peer) => {
+                self.gossip.add_peer(peer.node, &peer.address, self.clock.tick());
+                self.journal.put_pinned(peer);
+                self.journal.touch_roster(); // The peer's admission is stored with its pin.
+                basis.local = true;
+            }
+            Change::Say(word, node, invitation) => basis.entries |= self.sign_statement(word, node, invitation),
+            Change::Tell(statement) => basis.entries |= self.add_statement(&statement),
+            Change::Invite(id) => basis.entries |= self.invite(id),
+            Change::RotateSigningKey => basis.record |= self.rotate_signing_keys(),
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! The state changes that a request can produce. The replica applies all changes of a request in one write.
+
+use std::sync::Arc;
+
+use super::Refusal;
+use crate::crdt::NodeId;
+use crate::crypto::Secret32;
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::{
+    CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership, Namespace, ObjectKind,
+    Ownership, PinnedPeer, Profile, Statement, StatementKind, Value, View, status,
+};
+use crate::time::Wall;
+
+/// A single state change.
+#[derive(Clone)]
+pub enum Change {
+    /// Write a value to a cell, replacing all siblings that this node has.
+    Put(CellId, Value),
+    /// Remove an item from a collection.
+    Remove(CellId),
+    /// Record that a credential is revoked or has been used.
+    Void {
+        /// The entry that identifies the credential.
+        entry: EntryId,
+        /// When the credential expires, after which the entry is not needed.
+        expiry: Wall,
+        /// The cutoff of the owner, which ends all their sessions and tokens. The cutoff is written instead of this
+        /// entry if the owner has used up their quota.
+        owner: Option<EntryId>,
+    },
+    /// Insert an expiring entry with a value. The entry's kind determines how concurrent values merge.
+    Enter {
+        /// The entry's ID.
+        entry: EntryId,
+        /// Its value.
+        value: EntryValue,
+        /// When the entry expires.
+        expiry: Wall,
+        /// The cutoff of the owner, which ends all their sessions and tokens. The cutoff is written as well if the
+        /// owner has used up their quota.
+        owner: Option<EntryId>,
+    },
+    /// End all sessions and tokens of a subject, by writing a cutoff under this entry id.
+    CutOff(EntryId),
+    /// Like `CutOff`, for a user who sets up their first second factor. The links that the user created stay valid.
+    CutOffForFirstFactor(EntryId),
+    /// Add this wrapping key to those of the cluster.
+    AddWrappingKey(Secret32),
+    /// Replace all wrapping keys with a new one, so that nothing encrypted earlier can be decrypted.
+    ReplaceWrappingKeys,
+    /// Clear this node's `unconfirmed` mark, and revoke everything whose revocation its database may lack.
+    AcceptDatabase,
+    /// Stop waiting for unreachable peers. A node that was restored with its list of members still waits for the given
+    /// peer.
+    Resume(Option<NodeId>),
+    /// Write an audit entry although no state changes, because the answer itself grants access.
+    Audit,
+    /// Pin this peer, and exchange frames with it from now on.
+    Pin(Arc<PinnedPeer>),
+    /// Sign a membership statement about a node. The last field is the ID of the invitation that it used, if any.
+    Say(StatementKind, NodeId, Option<[u8; 16]>),
+    /// Store a membership statement signed by another node or by the cluster key.
+    Tell(Arc<Statement>),
+    /// Create a node invitation. The ID is a hash of the public key with which a node may join.
+    Invite([u8; 16]),
+    /// Publish a new signing key; it starts to sign once peers and JWKS caches have it, and then the current one
+    /// retires.
+    RotateSigningKey,
+}
+
+impl Change {
+    /// The cell that this change affects, if any.
+    pub fn cell(&self) -> Option<&CellId> {
+        match self {
+            Change::Put(cell, _) | Change::Remove(cell) => Some(cell),
+            Change::Void { .. }
+            | Change::Enter { .. }
+            | Change::CutOff(_)
+            | Change::CutOffForFirstFactor(_)
+            | Change::AddWrappingKey(_)
+            | Change::ReplaceWrappingKeys
+            | Change::AcceptDatabase
+            | Change::Resume(_)
+            | Change::Audit
+            | Change::Pin(_)
+            | Change::Say(..)
+            | Change::Tell(_)
+            | Change::Invite(_)
+            | Change::RotateSigningKey => None,
+        }
+    }
+
+    /// Writes an item to its collection.
+    ///
+    /// # Errors
+    /// Fails if the value exceeds its limits.
+    pub fn put<T: CollectionValue>(id: impl Into<Arc<str>>, value: &T) -> Result<Change, Invalid> {
+        Ok(Change::Put(CellId::of::<T>(id), Value::of(value)?))
+    }
+
+    /// Updates an item, preserving fields written by a newer build. Returns `None` if nothing changes.
+    ///
+    /// # Errors
+    /// Fails if the value exceeds its limits, or if the item is missing or suspended.
+    pub fn edit<T: CollectionValue>(state: &View, id: &str, value: &T) -> Result<Option<Change>, Refusal> {
+        let previous = state.value(T::COLLECTION, id).ok_or_else(|| Refusal::not_found(T::NAME, id))?;
+        state.check_not_suspended(T::COLLECTION, id)?;
+        let edited = Value::edit(value, previous)?;
+        Ok((edited != *previous).then(|| Change::Put(CellId::of::<T>(id), edited)))
+    }
+
+    /// Changes a user's profile. `None` if nothing is different.
+    ///
+    /// # Errors
+    /// As [`Change::edit`].
+    pub fn edit_profile(state: &View, user: &str, profile: &Profile) -> Result<Option<Change>, Refusal> {
+        // The latest stored value may equal `profile` while a concurrent one makes the address unverified. Writing that
+        // value again replaces both.
+        let differs = state.user(user).is_some_and(|known| known.profile != profile);
+        let stored = state.value(Profile::COLLECTION, user).filter(|_| differs);
+        let rewrite = || Some(Change::Put(CellId::of::<Profile>(user), stored?.clone()));
+        Ok(Change::edit(state, user, profile)?.or_else(rewrite))
+    }
+
+    /// Removes an item from a collection.
+    pub fn remove<T: CollectionValue>(id: &str) -> Change {
+        Change::Remove(CellId::of::<T>(id))
+    }
+
+    /// Removes an item if this node stores it and this build supports its collection.
+    pub(crate) fn remove_if_present<T: CollectionValue>(state: &View, id: &str) -> Option<Change> {
+        state.value(T::COLLECTION, id).filter(|_| state.knows(T::COLLECTION)).map(|_| Change::remove::<T>(id))
+    }
+
+    /// Removes the ownership records for a name, so that no configuration owns a new object with that name.
+    pub fn disown(state: &View, kind: ObjectKind, key: &str) -> Vec<Change> {
+        state.ownership_ids(kind, key).into_iter().map(Change::remove::<Ownership>).collect()
+    }
+
+    /// Removes the members and aliases that other nodes added while former groups with these keys were being deleted.
+    pub(crate) fn clear_former_groups(state: &View, keys: &[&str]) -> Vec<Change> {
+        let aliases = keys.iter().flat_map(|key| state.alias_cells(Namespace::Groups, key)).map(Change::Remove);
+        let members = state.memberships_in(keys).filter(|_| !mutants::on(Mutant::FormerMembersReturn));
+        aliases.chain(members.map(Change::remove::<Membership>)).collect()
+    }
+
+    /// Denies a user, a client or a key. The denial wins over concurrent changes on other nodes.
+    pub fn deny(denials: Collection, id: &str) -> Change {
+        Change::Put(CellId::new(denials, id), status::denied())
+    }
+
+    /// Lifts a denial that this node has received.
+    pub fn reinstate(denials: Collection, id: &str) -> Change {
+        Change::Put(CellId::new(denials, id), status::reinstated())
+    }
+
+    /// Whether this change ends a grant, with all its tokens.
+    pub(crate) fn ends_grant(&self) -> bool {
+        matches!(self, Change::Enter { value, .. } if *value == GrantId::revoked_value())
+    }
+
+    /// Whether this change only records that a TOTP code or a passkey challenge was used.
+    pub(crate) fn spends_factor(&self) -> bool {
+        matches!(self, Change::Void { entry, .. } if entry.kind == EntryKind::USED_FACTOR)
+    }
+}
+
+/// Prints no values: they may be secrets.
+impl std::fmt::Debug for Change {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Change::Put(cell, _) => write!(f, "Put({cell:?})"),
+            Change::Remove(cell) => write!(f, "Remove({cell:?})"),
+            Change::Void { entry, .. } => write!(f, "Void({entry:?})"),
+            Change::Enter { entry, .. } => write!(f, "Enter({entry:?})"),
+            Change::CutOff(entry) => write!(f, "CutOff({entry:?})"),
+            Change::CutOffForFirstFactor(entry) => write!(f, "CutOffForFirstFactor({entry:?})"),
+            Change::AddWrappingKey(_) => f.write_str("AddWrappingKey"),
+            Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
+            Change::AcceptDatabase => f.write_str("AcceptDatabase"),
+            Change::Resume(peer) => write!(f, "Resume({peer:?})"),
+            Change::Audit => f.write_str("Audit"),
+            Change::Pin(peer) => write!(f, "Pin({})", peer.node),
+            Change::Say(kind, node, _) => write!(f, "Say({kind:?}, {node})"),
+            Change::Tell(statement) => write!(f, "Tell({:?}, {})", statement.word, statement.subject()),
+            Change::Invite(_) => f.write_str("Invite"),
+            Change::RotateSigningKey => f.write_str("RotateSigningKey"),
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Classifies changes as revocations, so that an administrator can be warned if one has not replicated.
+
+use super::Change;
+use crate::state::{
+    AppDenial, AppPassword, AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, Consent,
+    CutoffSubject, EntryKind, ExchangeRule, Membership, Passkey, StatementKind, TrustedIssuer, UpstreamIdentity,
+    Value, View, status,
+};
+
+/// The collections in which [`status::denied`] revokes something.
+const DENIALS: &[Collection] = &[
+    status::API_TOKENS,
+    status::CLIENTS,
+    status::INVITATIONS,
+    status::KEYS,
+    status::SAML_CERTIFICATES,
+    status::USERS,
+];
+
+/// The collections whose members grant access until they are removed.
+const GRANTS: &[Collection] = &[
+    AppPassword::COLLECTION,
+    Consent::COLLECTION,
+    ExchangeRule::COLLECTION,
+    Membership::COLLECTION,
+    Passkey::COLLECTION,
+    TrustedIssuer::COLLECTION,
+    UpstreamIdentity::COLLECTION,
+];
+
+/// Returns true if the changes of one request revoke a credential, or remove access that the state `before` grants.
+pub fn is_revocation(changes: &[Change], before: &View) -> bool {
+    // Reusing the ID of a deleted app writes a cutoff for tokens that the deletion has already revoked.
+    let clients = changes.iter().filter_map(Change::cell).filter(|cell| cell.collection == status::CLIENTS);
+    let deleted = clients.filter(|cell| before.is_denied(status::CLIENTS, &cell.id));
+    let redundant: Vec<_> = deleted.map(|cell| CutoffSubject::Client(&cell.id).entry()).collect();
+    let is_inviting = changes.iter().any(|change| matches!(change, Change::Invite(_)));
+    changes.iter().any(|change| match change {
+        Change::Put(cell, value) => restricts(cell, value, before),
+        Change::Remove(cell) => GRANTS.contains(&cell.collection),
+        Change::Void { entry, .. } => [EntryKind::TOKEN, EntryKind::SESSION].contains(&entry.kind),
+        // Unless a node invitation is being created, only a revocation writes its entries.
+        Change::Enter { entry, .. } => change.ends_grant() || (entry.kind == EntryKind::INVITATION && !is_inviting),
+        Change::CutOff(entry) => !redundant.contains(entry),
+        Change::CutOffForFirstFactor(_) | Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
+        Change::Tell(statement) => [StatementKind::Remove, StatementKind::Reset].contains(&statement.word),
+        Change::Say(kind, ..) => *kind == StatementKind::Remove,
+        Change::AddWrappingKey(_)
+        | Change::Pin(_)
+        | Change::Audit
+        | Change::Invite(_)
+        | Change::Resume(_)
+        | Change::RotateSigningKey => false,
+    })
+}
+
+fn restricts(cell: &CellId, value: &Value, before: &View) -> bool {
+    let app_exists = || before.get::<Client>(&cell.id).is_some();
+    match cell.collection {
+        AppDenial::COLLECTION | status::APP_PASSWORDS => true,
+        ClientSecret::COLLECTION => app_exists(),
+        AppRule::COLLECTION => {
+            let old = before.get::<AppRule>(&cell.id).cloned().unwrap_or_default();
+            app_exists() && value.read::<AppRule>().is_none_or(|new| is_stricter(new, &old))
+        }
+        collection => DENIALS.contains(&collection) && *value == status::denied(),
+    }
+}
+
+fn is_stricter(new: &AppRule, old: &AppRule) -> bool {
+    let excludes_users =
+        new.groups.as_ref().is_some_and(|new| old.groups.as_ref().is_none_or(|old| !old.is_subset(new)));
+    excludes_users || new.second_factor.is_some() && old.second_factor.is_none()
+}

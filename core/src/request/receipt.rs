@@ -1,0 +1,52 @@
+//! Write concerns and receipts: how many peers must store a change before the response is sent, and which ones did.
+
+use std::time::Duration;
+
+use crate::crdt::NodeId;
+
+/// How many peers must store a change before the response is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteConcern {
+    /// The required number of acknowledgements.
+    pub holders: RequiredAcks,
+    /// The timeout. When it expires, the response is sent anyway and lists the peers that have acknowledged.
+    pub within: Duration,
+}
+
+/// A required number of acknowledgements from peers, not counting the node that handles the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequiredAcks {
+    /// At least this many peers.
+    AtLeast(usize),
+    /// Enough peers to form a quorum together with this node.
+    Majority,
+    /// All peers.
+    All,
+    /// All peers that responded to the latest contact.
+    Reachable,
+}
+
+/// The replication status of a write.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Receipt {
+    /// Whether anything changed at all.
+    pub changed: bool,
+    /// The peers that acknowledged the change, of those that were waited for.
+    pub held_by: Vec<NodeId>,
+    /// How many peers this node has.
+    pub peers: usize,
+    /// Whether the write concern, if there was one, was met.
+    pub concern_met: bool,
+    /// Whether the change [is a revocation](super::is_revocation). The node's HTTP interface sets this for requests with
+    /// a write concern; without one, `held_by` is always empty.
+    pub is_revocation: bool,
+    /// The greatest number among the cutoffs that the change wrote, or 0. Later cutoffs have greater numbers.
+    pub last_cutoff: u64,
+}
+
+impl Receipt {
+    /// Returns true if the change is a revocation, and the node has peers of which none has acknowledged it.
+    pub fn is_unreplicated_revocation(&self) -> bool {
+        self.is_revocation && self.changed && self.peers > 0 && self.held_by.is_empty()
+    }
+}

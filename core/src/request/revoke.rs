@@ -1,0 +1,212 @@
+//! Revocation: the only code that decides which cutoffs and permanent marks an event writes.
+//!
+//! A cutoff expires, so it is written together with a mark for the credentials that outlive it. The stored credentials
+//! that this node has are also removed or revoked individually, because older builds do not read every mark.
+
+use std::collections::BTreeSet;
+
+use super::Change;
+use crate::mutants::{self, Mutant};
+use crate::state::{
+    ApiToken, AppPassword, Capability, CellId, Client, CollectionValue, Consent, CutoffSubject, Mark, Namespace,
+    NodeInvitation, NodeInviter, View, is_mcp_client_key, name, status,
+};
+use crate::time::Wall;
+
+/// What an event revokes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Revocation<'a> {
+    /// All credentials in the cluster, except node invitations that were created on a node's host.
+    Everything,
+    /// Like `Everything`, including those invitations, because an accepted database may lack their revocation.
+    Database,
+    /// A user's sessions, tokens, consents, app passwords and links, and the links that the user created.
+    User(&'a str),
+    /// Like `User`, except for the links that the user created: a first factor does not suggest a compromised account.
+    FirstFactor(&'a str),
+    /// The API tokens and node invitations that depend on an account, which is disabled or deleted at this time.
+    Delegations(&'a str, Wall),
+    /// The names of a deleted user, which visitors and other accounts at providers can no longer claim.
+    Names(&'a str),
+    /// All app passwords of a user.
+    AppPasswords(&'a str),
+    /// A user's credentials and consent for one app.
+    Access { user: &'a str, client: &'a str },
+    /// Everything that was issued under an app's ID. The ID is usable afterwards, even if its app was deleted.
+    App(&'a str),
+    /// The grants and tokens that name the former URL of an MCP server, but have no record of that server.
+    McpResource(&'a str),
+    /// The links that were emailed to a user.
+    Mailbox(&'a str),
+    /// A group's place in reusable invitations.
+    Group(&'a str),
+    /// One API token, with the links and invitations that it created.
+    ApiToken(&'a str),
+    /// One reusable invitation.
+    UserInvitation(&'a str),
+    /// One node invitation.
+    NodeInvitation([u8; 16]),
+    /// The stored credentials that only a cutoff revokes so far. Older builds and exceeded quotas write no marks.
+    Unmarked,
+}
+
+impl Change {
+    /// The changes that make a revocation permanent on every node that receives them.
+    pub(crate) fn revoke(revocation: Revocation<'_>, state: &View) -> Vec<Change> {
+        match revocation {
+            Revocation::Everything => revoke_everything(&[CutoffSubject::Everybody], state),
+            Revocation::Database => revoke_everything(&[CutoffSubject::Everybody, CutoffSubject::Acceptance], state),
+            Revocation::FirstFactor(user) if !mutants::on(Mutant::FirstFactorEndsLinks) => {
+                revoke_user(Change::CutOffForFirstFactor(CutoffSubject::User(user).entry()), user, state)
+            }
+            Revocation::User(user) | Revocation::FirstFactor(user) => {
+                revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state)
+            }
+            Revocation::Delegations(user, now) => revoke_delegations(user, state, now),
+            Revocation::Names(user) => revoke_names(user, state),
+            Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
+            Revocation::Access { user, client } => revoke_access(user, client, state),
+            Revocation::App(id) => {
+                vec![Change::cut_off(CutoffSubject::Client(id)), Change::reinstate(status::CLIENTS, id)]
+            }
+            Revocation::McpResource(url) => vec![Change::cut_off(CutoffSubject::Client(url))],
+            Revocation::Mailbox(user) => vec![Change::cut_off(CutoffSubject::Mailbox(user))],
+            Revocation::Group(name) => vec![Change::cut_off(CutoffSubject::Group(name))],
+            Revocation::ApiToken(id) => revoke_api_token(id, state),
+            Revocation::UserInvitation(id) if state.is_denied(status::INVITATIONS, id) => Vec::new(),
+            Revocation::UserInvitation(id) => vec![Change::deny(status::INVITATIONS, id)],
+            Revocation::NodeInvitation(id) => Vec::from_iter(state.node_invitation(id).and_then(revoke_invitation)),
+            Revocation::Unmarked => unmarked(state),
+        }
+    }
+
+    /// Whether this is the cutoff of [`Revocation::User`] for this user.
+    pub(crate) fn revokes_user(&self, user: &str) -> bool {
+        matches!(self, Change::CutOff(entry) if *entry == CutoffSubject::User(user).entry())
+    }
+
+    /// A cutoff alone, without the permanent mark that a complete revocation has.
+    pub fn cut_off(subject: CutoffSubject<'_>) -> Change {
+        Change::CutOff(subject.entry())
+    }
+
+    /// Revokes all sessions, tokens, consents and app passwords of a user.
+    pub fn end_all_of(user: &str, state: &View) -> Vec<Change> {
+        Change::revoke(Revocation::User(user), state)
+    }
+
+    /// Revokes a user's app passwords for one app or for all, including those that this node has not received. `None`
+    /// if this build has no app passwords.
+    pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Option<Change> {
+        let value = if client.is_some() { status::denied() } else { state.app_passwords_mark(user) };
+        state.supports(Capability::APP_PASSWORDS).then(|| Change::Put(AppPassword::mark_cell(user, client), value))
+    }
+
+    /// Revokes the API tokens and node invitations that depend on a user, and releases the tokens that were transferred
+    /// from the user to another owner.
+    pub fn end_api_tokens_of(user: &str, state: &View, now: Wall) -> Vec<Change> {
+        Change::revoke(Revocation::Delegations(user, now), state)
+    }
+
+    /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received. `None`
+    /// if this build has no API tokens.
+    pub fn end_all_api_tokens(state: &View) -> Option<Change> {
+        state.supports(Capability::API_TOKENS).then(|| Change::Put(ApiToken::reset_cell(), status::denied()))
+    }
+}
+
+fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change> {
+    let mut changes: Vec<Change> = subjects.iter().copied().map(Change::cut_off).collect();
+    if mutants::on(Mutant::ClusterRevocationExpires) {
+        return changes;
+    }
+    changes.extend(Change::end_all_api_tokens(state));
+    if !mutants::on(Mutant::ConsentRevocationExpires) {
+        changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
+    }
+    changes.extend(revoke_invitations(state, |_| true));
+    changes
+}
+
+fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
+    let mut changes = vec![cutoff];
+    changes.extend(state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client))));
+    if state.supports(Capability::APP_PASSWORDS) {
+        changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied()));
+    }
+    changes
+}
+
+fn revoke_names(user: &str, state: &View) -> Vec<Change> {
+    let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::normalize_name(&alias.name));
+    let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect();
+    let marks =
+        names.iter().filter(|_| state.supports(Capability::APP_PASSWORDS)).map(|it| Mark::FormerName(it).cell());
+    marks.map(|(collection, id)| Change::Put(CellId::new(collection, &*id), status::denied())).collect()
+}
+
+fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
+    let mut changes = vec![
+        Change::remove::<Consent>(&Consent::id(user, client)),
+        Change::cut_off(CutoffSubject::Access { user, client }),
+    ];
+    // Grants from before an MCP server was registered know it only by its URL.
+    let url = state.get::<Client>(client).and_then(|server| server.mcp_resource.as_deref());
+    changes.extend(url.map(|client| Change::cut_off(CutoffSubject::Access { user, client })));
+    // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
+    let is_unstored = is_mcp_client_key(client) && state.app_for_passwords(client).is_none();
+    if !is_unstored && !mutants::on(Mutant::AccessRevocationExpires) {
+        changes.extend(Change::end_app_passwords(user, Some(client), state));
+    }
+    changes
+}
+
+fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (id, _) in state.active_tokens(now) {
+        if !state.token_versions(id).any(|token| token.is_revoked_with(user)) {
+            changes.extend(release_token(id, user, state));
+        } else if !mutants::on(Mutant::ApiTokenOutlivesOwner) {
+            changes.extend(revoke_api_token(id, state));
+        }
+    }
+    changes.extend(revoke_invitations(state, |inviter| inviter.account.user == user));
+    changes
+}
+
+/// Ends a token's dependency on a former owner.
+fn release_token(id: &str, user: &str, state: &View) -> Option<Change> {
+    let mut token = state.merged_token(id)?;
+    let position = token.former_owners.iter().position(|owner| owner.user == user)?;
+    token.former_owners.remove(position);
+    Change::edit(state, id, &token).ok()?
+}
+
+fn revoke_api_token(id: &str, state: &View) -> Vec<Change> {
+    if state.is_denied(status::API_TOKENS, id) {
+        return Vec::new();
+    }
+    let mut changes = vec![Change::deny(status::API_TOKENS, id)];
+    changes.extend(revoke_invitations(state, |inviter| inviter.api_token.as_deref() == Some(id)));
+    changes
+}
+
+/// Revokes the unused node invitations whose creator matches.
+fn revoke_invitations(state: &View, matches: impl Fn(NodeInviter) -> bool) -> Vec<Change> {
+    let all = state.stored_node_invitations();
+    all.filter(|invitation| invitation.inviter().is_some_and(&matches)).filter_map(revoke_invitation).collect()
+}
+
+fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
+    let NodeInvitation { entry, expiry, is_revoked, .. } = invitation;
+    (!is_revoked).then(|| Change::Enter { entry, value: invitation.revoked_value(), expiry, owner: None })
+}
+
+fn unmarked(state: &View) -> Vec<Change> {
+    let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
+    if !mutants::on(Mutant::OnlyAppPasswordsSwept) {
+        changes.extend(state.cut_off_consents().map(Change::remove::<Consent>));
+        changes.extend(state.cut_off_tokens().flat_map(|id| revoke_api_token(id, state)));
+    }
+    changes
+}

@@ -1,0 +1,289 @@
+//! Declares the collections of the replicated state. Each is defined by one value type and one row in [`TABLE`], from
+//! which everything else is derived.
+
+use std::any::Any;
+use std::fmt;
+
+use minicbor::{Decode, Encode};
+use schemars::JsonSchema;
+use schemars::generate::SchemaSettings;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use self::Release::*;
+use super::access::{AppDenial, AppRule};
+use super::alias::{Alias, AliasOwner};
+use super::api_token::ApiToken;
+use super::app_logo::AppLogo;
+use super::app_password::AppPassword;
+use super::client::Client;
+use super::client_auth::{ClientSecret, SharedSecrets};
+use super::consent::Consent;
+use super::email_change::EmailChange;
+use super::exchange::ExchangeRule;
+use super::factor::{Authenticator, Passkey, RecoveryCodes};
+use super::factor_resets::{Enrolments, FactorResets};
+use super::group::{Group, Membership};
+use super::guard::Guard::{Account, Administrators, By, NoToken, Ordinary, Settings};
+use super::guard::{self, Guard};
+use super::imported_hash::{ImportedPassword, ImportedSecret};
+use super::issuer::TrustedIssuer;
+use super::mcp::McpServerMark;
+use super::policy::{ClusterPolicies, FilePolicyStart};
+use super::saml::{AppCertificates, SamlCertificate};
+use super::scope::Scope;
+use super::status;
+use super::subject_salt::SubjectSalt;
+use super::upstream_identity::UpstreamIdentity;
+use super::user::{Credential, Profile, Sub, UsersFileMarker};
+use super::value::Value;
+use super::wrapping::WrappingKeyMeta;
+use super::{InvitationUse, SiteLogo, StoredSection, UserInvitation};
+use crate::fault::Invalid;
+
+/// All collections that this build knows. Values in any other collection are stored and replicated, but never read.
+///
+/// An index or a mark that is only written together with a guarded member is `Ordinary`.
+pub const COLLECTIONS: &[CollectionInfo] = &[
+    typed::<Client>(Commit12eaf8d, By(guard::client)),
+    typed::<ClientSecret>(Commit12eaf8d, Ordinary),
+    typed::<ImportedSecret>(CommitE7f74b7, Ordinary),
+    typed::<AppLogo>(CommitE7f74b7, Ordinary),
+    denials(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
+    crud::<Scope>(Commit12eaf8d, Ordinary),
+    typed::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
+    denials(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
+    typed::<Profile>(Commit12eaf8d, By(guard::profile)),
+    typed::<Sub>(Commit12eaf8d, Account),
+    typed::<Credential>(Commit12eaf8d, Account),
+    typed::<ImportedPassword>(CommitE7f74b7, Account),
+    denials(status::USERS, "user_statuses", Commit12eaf8d, By(guard::user_status)),
+    typed::<super::OffboardingSchedule>(Release::Current, By(guard::offboarding)),
+    typed::<super::OffboardingRecord>(Release::Current, Ordinary),
+    typed::<Authenticator>(Commit12eaf8d, Account),
+    typed::<Passkey>(Commit12eaf8d, By(guard::passkey)),
+    typed::<RecoveryCodes>(Commit12eaf8d, Account),
+    typed::<super::TotpKey>(CommitE7f74b7, Account),
+    typed::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
+    typed::<super::FormerSubjects>(CommitE7f74b7, Account),
+    typed::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
+    typed::<FactorResets>(CommitE7f74b7, Account),
+    typed::<Enrolments>(CommitE7f74b7, Account),
+    typed::<ClusterPolicies>(CommitE7f74b7, Settings),
+    typed::<FilePolicyStart>(CommitE7f74b7, NoToken),
+    typed::<Membership>(Commit12eaf8d, By(guard::membership)),
+    typed::<Group>(Commit12eaf8d, By(guard::group)),
+    typed::<UsersFileMarker>(Commit12eaf8d, NoToken),
+    typed::<super::ImportMarker>(CommitE7f74b7, Ordinary),
+    typed::<ApiToken>(CommitE7f74b7, By(guard::api_token)),
+    denials(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
+    typed::<AppPassword>(CommitE7f74b7, By(guard::app_password)),
+    denials(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7, By(guard::app_password_status)),
+    typed::<Alias>(CommitE7f74b7, By(guard::alias)),
+    typed::<AliasOwner>(CommitE7f74b7, Ordinary),
+    typed::<EmailChange>(CommitE7f74b7, Account),
+    typed::<UserInvitation>(CommitE7f74b7, Ordinary),
+    typed::<InvitationUse>(CommitE7f74b7, Ordinary),
+    typed::<super::SentInvitation>(Release::Current, By(guard::sent_invitation)),
+    denials(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
+    typed::<Consent>(Commit12eaf8d, Ordinary),
+    typed::<McpServerMark>(CommitE7f74b7, Ordinary),
+    crud::<ExchangeRule>(Commit12eaf8d, Ordinary),
+    typed::<SubjectSalt>(Commit12eaf8d, Ordinary),
+    typed::<SamlCertificate>(CommitE7f74b7, Ordinary),
+    typed::<AppCertificates>(CommitE7f74b7, Ordinary),
+    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
+    typed::<StoredSection>(CommitE7f74b7, By(guard::section)),
+    typed::<SiteLogo>(CommitE7f74b7, Settings),
+    typed::<super::Ownership>(CommitE7f74b7, By(guard::ownership)),
+    typed::<super::AppliedMark>(CommitE7f74b7, Ordinary),
+    typed::<super::AppOrigin>(CommitE7f74b7, Ordinary),
+    typed::<UpstreamIdentity>(Commit12eaf8d, By(guard::upstream_identity)),
+    // A trusted issuer asserts identities, as an upstream provider does.
+    crud::<TrustedIssuer>(Commit12eaf8d, Administrators),
+    typed::<SharedSecrets>(Commit12eaf8d, Ordinary),
+    typed::<AppRule>(Commit12eaf8d, Ordinary),
+    typed::<AppDenial>(Commit12eaf8d, Ordinary),
+    typed::<super::Exposure>(Release::Current, By(guard::exposure)),
+    typed::<super::RoleGroups>(Release::Current, Administrators),
+];
+
+/// A collection by its number on the wire and on disk. A number is never given to a second collection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Collection(pub u8);
+
+/// The type of a collection's values.
+pub trait CollectionValue: Encode<()> + for<'b> Decode<'b, ()> + PartialEq + Any + Send + Sync {
+    /// Its collection.
+    const COLLECTION: Collection;
+    /// The name of the collection, in statistics, timelines and paths.
+    const NAME: &'static str;
+    /// Which of several concurrent values wins.
+    const CHOICE: ConflictRule = ConflictRule::Latest;
+    /// The collection of denials that hides members of this one.
+    const HIDDEN_BY: Option<Collection> = None;
+    /// Whether values are encrypted in the database, as private keys are.
+    const IS_SECRET: bool = false;
+
+    /// Checks a value's bounds, which apply to both requests and values from peers. A merged value that exceeds them
+    /// is stored and replicated, but not read.
+    ///
+    /// # Errors
+    /// Names the invalid field and its requirement.
+    fn check(&self) -> Result<(), Invalid>;
+
+    /// The user who owns the value, if its cell is keyed by login name. If two users are created concurrently with
+    /// the same name, the one who keeps it must not receive the other's data.
+    fn person(&self) -> Option<Sub> {
+        None
+    }
+
+    /// For collections in which the earliest value counts: returns true if this value gives way to concurrent ones that were written later.
+    fn yields(&self) -> bool {
+        false
+    }
+}
+
+/// Which of several concurrent values wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConflictRule {
+    /// The value that was written last.
+    Latest,
+    /// The value that was written first: for names that must not change once they were given.
+    Earliest,
+}
+
+/// A collection whose values need no checks beyond their bounds. Its routes, commands and simulations are derived from its type.
+pub trait CrudCollection: CollectionValue + Serialize + DeserializeOwned + JsonSchema {
+    /// The singular name of a member, for commands.
+    const NOUN: &'static str;
+
+    /// Checks an id.
+    ///
+    /// # Errors
+    /// If the id is invalid; the error describes a valid one.
+    fn check_id(id: &str) -> Result<(), Invalid>;
+
+    /// A sample value for simulations. Different numbers give different values.
+    fn sample(number: u64) -> Self;
+}
+
+/// Describes one collection: a row of [`TABLE`].
+#[derive(Clone, Copy)]
+pub struct CollectionInfo {
+    /// The collection's number.
+    pub collection: Collection,
+    /// The name of the collection.
+    pub name: &'static str,
+    /// Whether values are encrypted in the database.
+    pub is_secret: bool,
+    /// The operations of a plain collection, for code that does not know its type.
+    pub plain: Option<CrudOperations>,
+    /// The first release that knows the collection.
+    pub since: Release,
+    /// Who may change its members.
+    pub guard: Guard,
+}
+
+/// The releases that can be members of one cluster, oldest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Release {
+    /// Commit 12eaf8d or earlier.
+    Commit12eaf8d,
+    /// Commit e7f74b7.
+    CommitE7f74b7,
+    /// This build.
+    Current,
+}
+
+/// The type-erased operations of a [`CrudCollection`], which represent its values as JSON objects.
+#[derive(Clone, Copy)]
+pub struct CrudOperations {
+    /// The singular name of a member, for commands.
+    pub noun: &'static str,
+    /// Checks an id.
+    pub check_id: fn(&str) -> Result<(), Invalid>,
+    /// Reads and checks a member.
+    pub parse: fn(serde_json::Value) -> Result<Value, Invalid>,
+    /// Replaces a member by an edited one, and keeps the fields that this build does not know.
+    pub edit: fn(&Value, &Value) -> Result<Value, Invalid>,
+    /// Renders a member of the collection as JSON; `null` if this build cannot read it.
+    pub render: fn(&Value) -> serde_json::Value,
+    /// A member for simulations.
+    pub sample: fn(u64) -> serde_json::Value,
+    /// The JSON Schema of a member.
+    pub schema: fn() -> serde_json::Value,
+}
+
+impl Collection {
+    /// The name of the collection.
+    pub fn name(self) -> &'static str {
+        CollectionInfo::of(self).map_or("unknown", |kind| kind.name)
+    }
+
+    /// Returns true if the values of this collection are encrypted in the database. That includes collections that only newer builds know,
+    /// since they may be secret.
+    pub fn is_secret(self) -> bool {
+        CollectionInfo::of(self).is_none_or(|kind| kind.is_secret)
+    }
+}
+
+impl CollectionInfo {
+    /// Looks up a collection's description.
+    pub fn of(collection: Collection) -> Option<&'static CollectionInfo> {
+        COLLECTIONS.iter().find(|kind| kind.collection == collection)
+    }
+
+    /// The plain collections, each with its line in the table of collections.
+    pub fn plain() -> impl Iterator<Item = (&'static CollectionInfo, &'static CrudOperations)> {
+        COLLECTIONS.iter().filter_map(|kind| Some((kind, kind.plain.as_ref()?)))
+    }
+}
+
+impl fmt::Debug for CollectionInfo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+const fn typed<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
+    CollectionInfo { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since, guard }
+}
+
+const fn denials(collection: Collection, name: &'static str, since: Release, guard: Guard) -> CollectionInfo {
+    CollectionInfo { collection, name, is_secret: false, plain: None, since, guard }
+}
+
+const fn crud<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
+    let plain = CrudOperations {
+        noun: T::NOUN,
+        check_id: T::check_id,
+        parse: |json| {
+            let value: T =
+                serde_json::from_value(json).map_err(|problem| Invalid::new(T::NOUN, problem.to_string()))?;
+            Value::of(&value)
+        },
+        edit: |value, former| value.read::<T>().map_or(Ok(value.clone()), |new| Value::edit(new, former)),
+        render: |value| value.read::<T>().map_or(serde_json::Value::Null, to_json),
+        sample: |number| to_json(&T::sample(number)),
+        schema: schema_of::<T>,
+    };
+    CollectionInfo {
+        collection: T::COLLECTION,
+        name: T::NAME,
+        is_secret: T::IS_SECRET,
+        plain: Some(plain),
+        since,
+        guard,
+    }
+}
+
+/// The complete JSON Schema of a type. The descriptions of fields come from their comments.
+pub fn schema_of<T: JsonSchema>() -> serde_json::Value {
+    let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
+    settings.into_generator().into_root_schema_for::<T>().to_value()
+}
+
+fn to_json(value: &impl Serialize) -> serde_json::Value {
+    serde_json::to_value(value).expect("members of plain collections are texts, numbers and lists")
+}

@@ -1,0 +1,380 @@
+//! Lists a user's sessions and connected apps, in one expiring entry under the subject identifier. The list is for
+//! display only: losing a line neither ends a session nor grants access.
+
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::entry::{EntryId, EntryKind, EntryValue};
+use super::{Client, CollectionValue, Consent, CutoffSubject, KnownCutoffs, Sub, View};
+use crate::time::Wall;
+
+/// The maximum number of sessions, and of apps, listed per user. Those that expire last are kept.
+pub const MAX_LISTED: usize = 32;
+/// The longest line, in bytes. Its length is stored before it.
+const MAX_LINE_BYTES: usize = 62;
+
+/// The kinds of lines. The kind is the first byte of a line's name.
+const BROWSER: u8 = 1;
+const APP: u8 = 2;
+/// Each line begins with its expiry in seconds, so that lines sort by expiry. The line's name follows.
+const EXPIRY_BYTES: usize = 4;
+const NAME_END: usize = EXPIRY_BYTES + 17;
+/// Length of the part of an app's name that identifies the client. The rest is the beginning of the session id.
+const CLIENT_BYTES: usize = 12;
+/// The part of an app's name in a line that identifies the client.
+pub(super) type ShortId = [u8; CLIENT_BYTES];
+/// Flags of an app.
+const IS_DEVICE: u8 = 1;
+const STAYS_CONNECTED: u8 = 2;
+
+/// A browser session in a user's list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedSession {
+    /// The id of the session, by which it can be ended.
+    pub sid: [u8; 16],
+    /// When it was opened.
+    pub since: Wall,
+    /// When it expires.
+    pub expires: Wall,
+    /// The browser, as a numeric code that nodes assign; 0 if the browser is unknown.
+    pub browser: u8,
+    /// The network address from which the session was opened, if nodes know the addresses of callers.
+    pub address: Option<IpAddr>,
+}
+
+/// An app with access to a user's data: it has a refresh token, or the user's consent lets it obtain tokens without a
+/// consent page.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ListedApp {
+    /// The client's id.
+    pub client: String,
+    /// The client's name.
+    pub name: String,
+    /// The time since which the app has had access, as far as the lists show.
+    pub since: Wall,
+    /// When the user last signed in to the app or gave it consent.
+    pub latest: Wall,
+    /// The scopes that the user approved. Empty for an app that requires no consent.
+    pub scopes: BTreeSet<String>,
+    /// Whether the app is a device without a browser.
+    pub is_device: bool,
+    /// Whether the app keeps its access after the user signs out (`offline_access`).
+    pub stays_connected: bool,
+}
+
+/// The details of an app's refresh token that a user's list records.
+#[derive(Clone, Copy, Debug)]
+pub struct AppLine<'a> {
+    /// The client's id.
+    pub client: &'a str,
+    /// The session in which the refresh token was issued.
+    pub sid: [u8; 16],
+    /// Whether the app is a device without a browser.
+    pub is_device: bool,
+    /// Whether the app keeps its access after the user signs out (`offline_access`).
+    pub stays_connected: bool,
+}
+
+/// The fields common to the lines for sessions and apps.
+pub(super) struct ListLine<'a> {
+    expires: Wall,
+    kind: u8,
+    name: [u8; 16],
+    pub(super) since: Wall,
+    /// The greatest number among the cutoffs that were known when the session or token was issued.
+    cutoff: u64,
+    extra: &'a [u8],
+}
+
+/// The ID of the entry that contains a user's list.
+pub const fn list_entry_id(sub: Sub) -> EntryId {
+    EntryId::new(EntryKind::LISTED, sub.0)
+}
+
+impl ListedSession {
+    /// The id of the session as text: 32 hexadecimal digits.
+    pub fn id(&self) -> String {
+        format!("{:032x}", u128::from_be_bytes(self.sid))
+    }
+
+    /// The value that lists this session alone. `known` are the cutoffs at the time when it was opened.
+    pub fn write(&self, known: &KnownCutoffs) -> EntryValue {
+        let address = match self.address {
+            Some(IpAddr::V4(address)) => address.octets().to_vec(),
+            Some(IpAddr::V6(address)) => address.octets().to_vec(),
+            None => Vec::new(),
+        };
+        let extra = [&[self.browser][..], &address].concat();
+        let (expires, since) = (self.expires, self.since);
+        ListLine { expires, kind: BROWSER, name: self.sid, since, cutoff: latest_cutoff(known), extra: &extra }
+            .write()
+    }
+
+    fn read(line: &ListLine<'_>) -> Option<ListedSession> {
+        let (browser, address) = line.extra.split_first()?;
+        let address = match address.len() {
+            4 => address.first_chunk::<4>().map(|octets| Ipv4Addr::from(*octets).into()),
+            16 => address.first_chunk::<16>().map(|octets| Ipv6Addr::from(*octets).into()),
+            _ => None,
+        };
+        Some(ListedSession { sid: line.name, since: line.since, expires: line.expires, browser: *browser, address })
+    }
+}
+
+impl AppLine<'_> {
+    /// The value that lists this app alone, with the beginning and the end of its access. `known` are the cutoffs at the time when the
+    /// token was issued.
+    pub fn write(&self, since: Wall, expires: Wall, known: &KnownCutoffs) -> EntryValue {
+        // Access that outlives sessions is listed once, whatever session it came from.
+        let sid = if self.stays_connected { [0; 16] } else { self.sid };
+        let client = short_id(self.client);
+        let name = std::array::from_fn(|at| if at < CLIENT_BYTES { client[at] } else { sid[at - CLIENT_BYTES] });
+        let device = if self.is_device { IS_DEVICE } else { 0 };
+        let extra = [device | if self.stays_connected { STAYS_CONNECTED } else { 0 }];
+        ListLine { expires, kind: APP, name, since, cutoff: latest_cutoff(known), extra: &extra }.write()
+    }
+}
+
+impl<'a> ListLine<'a> {
+    fn read(line: &'a [u8]) -> Option<ListLine<'a>> {
+        let (expires, rest) = line.split_first_chunk()?;
+        let (kind, rest) = rest.split_first()?;
+        let (name, rest) = rest.split_first_chunk()?;
+        let (since, rest) = rest.split_first_chunk()?;
+        let (cutoff, extra) = rest.split_first_chunk()?;
+        let (expires, since, cutoff) = (decode_time(*expires), decode_time(*since), u64::from_be_bytes(*cutoff));
+        Some(ListLine { expires, kind: *kind, name: *name, since, cutoff, extra })
+    }
+
+    /// Encodes a list that contains only this line.
+    fn write(&self) -> EntryValue {
+        // The end is rounded up. If the session or token is revoked, the revocation is kept until then, and must not expire first.
+        let (since, expires) = (seconds(self.since), seconds(self.expires).saturating_add(1));
+        let head = [&expires.to_be_bytes()[..], &[self.kind], &self.name, &since.to_be_bytes()].concat();
+        let line = [&head[..], &self.cutoff.to_be_bytes(), self.extra].concat();
+        debug_assert!(line.len() <= MAX_LINE_BYTES, "a line of {} bytes", line.len());
+        encode_list(since, [&line[..]])
+    }
+}
+
+/// Merges two lists. Of two lines with one name, the one that ends last stays. Lines that had ended at the time of the last change are
+/// dropped, so no clock is read here.
+pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
+    let mut lines: BTreeMap<&[u8], &[u8]> = BTreeMap::new();
+    for line in lines_of(one).chain(lines_of(other)) {
+        let known = lines.entry(&line[EXPIRY_BYTES..NAME_END]).or_insert(line);
+        *known = line.max(known);
+    }
+    let modified = modified_s(one).max(modified_s(other));
+    let is_open = |line: &&[u8]| **line > modified.to_be_bytes()[..];
+    let mut lines: Vec<&[u8]> = lines.into_values().filter(is_open).collect();
+    lines.sort_unstable_by(|one, other| other.cmp(one));
+    let kind = |kind: u8| lines.iter().copied().filter(move |line| line[EXPIRY_BYTES] == kind).take(MAX_LISTED);
+    encode_list(modified, kind(BROWSER).chain(kind(APP)))
+}
+
+fn encode_list<'a>(last: u32, lines: impl IntoIterator<Item = &'a [u8]>) -> EntryValue {
+    let mut value = last.to_be_bytes().to_vec();
+    for line in lines {
+        value.push(u8::try_from(line.len()).expect("a line is short"));
+        value.extend_from_slice(line);
+    }
+    EntryValue::new(&value)
+}
+
+/// The time of the last change, in seconds.
+fn modified_s(value: &EntryValue) -> u32 {
+    value.bytes().first_chunk().map_or(0, |last| u32::from_be_bytes(*last))
+}
+
+/// The lines of a list. Stops at the first damaged one.
+fn lines_of(value: &EntryValue) -> impl Iterator<Item = &[u8]> {
+    let mut rest = value.bytes().get(EXPIRY_BYTES..).unwrap_or_default();
+    std::iter::from_fn(move || {
+        let (length, lines) = rest.split_first()?;
+        let (line, extra) = lines.split_at_checked(usize::from(*length))?;
+        rest = extra;
+        (NAME_END..=MAX_LINE_BYTES).contains(&line.len()).then_some(line)
+    })
+}
+
+fn seconds(at: Wall) -> u32 {
+    u32::try_from(at.seconds()).unwrap_or(u32::MAX)
+}
+
+fn decode_time(seconds: [u8; 4]) -> Wall {
+    Wall(u64::from(u32::from_be_bytes(seconds)) * 1000)
+}
+
+/// The greatest number among these cutoffs. Later cutoffs have greater numbers, unless two nodes write them at nearly the same time. Then a
+/// session may stay listed after it ended.
+fn latest_cutoff(known: &KnownCutoffs) -> u64 {
+    known.0.iter().flat_map(|names| names.0.iter()).map(|(_, number)| number).max().unwrap_or_default()
+}
+
+/// A short hash of a client's id.
+pub(super) fn short_id(client: &str) -> ShortId {
+    let hash = blake3::hash(client.as_bytes());
+    std::array::from_fn(|at| hash.as_bytes()[at])
+}
+
+/// The apps in a user's list, including those whose access has ended.
+pub(super) fn apps_in(list: &EntryValue) -> impl Iterator<Item = (ShortId, ListLine<'_>)> {
+    let apps = lines_of(list).filter_map(ListLine::read).filter(|line| line.kind == APP);
+    apps.filter_map(|line| Some((*line.name.first_chunk()?, line)))
+}
+
+impl ListedApp {
+    /// Adds a refresh token's line to this summary.
+    fn add(&mut self, line: &ListLine<'_>) {
+        let extra = line.extra.first().copied().unwrap_or_default();
+        self.since = if self.since == Wall(0) { line.since } else { self.since.min(line.since) };
+        self.latest = self.latest.max(line.since);
+        self.is_device |= extra & IS_DEVICE != 0;
+        self.stays_connected |= extra & STAYS_CONNECTED != 0;
+    }
+}
+
+impl View {
+    /// The sessions in which a user is signed in, the latest first. There may be others that are not listed.
+    pub fn sessions_of(&self, user: &str, now: Wall) -> Vec<ListedSession> {
+        let lines = self.lines(user, BROWSER, now).filter(|line| self.is_open(line, user));
+        let mut sessions: Vec<ListedSession> = lines.filter_map(|line| ListedSession::read(&line)).collect();
+        sessions.sort_by_key(|session| std::cmp::Reverse((session.since, session.sid)));
+        sessions
+    }
+
+    /// One of the sessions in [`View::sessions_of`], by its id.
+    pub fn listed_session(&self, user: &str, sid: [u8; 16], now: Wall) -> Option<ListedSession> {
+        ListedSession::read(
+            &self.lines(user, BROWSER, now).find(|line| line.name == sid && self.is_open(line, user))?,
+        )
+    }
+
+    /// The user for whom a session is listed. This reads the lists of all users.
+    pub(crate) fn session_owner(&self, sid: [u8; 16]) -> Option<&str> {
+        let has_session = |list: &EntryValue| lines_of(list).filter_map(ListLine::read).any(|line| line.name == sid);
+        let mut lists = self.entries.range(list_entry_id(Sub([0; 16]))..=list_entry_id(Sub([u8::MAX; 16])));
+        let (list, _) = lists.find(|&(id, _)| self.entries.get(id).is_some_and(has_session))?;
+        self.all::<Sub>("").find(|(_, sub)| sub.0 == list.id).map(|(user, _)| &**user)
+    }
+
+    /// Whether a user is signed in in some browser, according to [`View::sessions_of`].
+    pub fn is_signed_in(&self, user: &str, now: Wall) -> bool {
+        let list = self.get::<Sub>(user).and_then(|sub| self.entries.get(&list_entry_id(*sub)));
+        // The list is checked first, and usually settles the answer. `sessions_of` also decodes the user's profile,
+        // which then stays in memory.
+        list.is_some_and(|list| self.has_session(list, user, now)) && !self.sessions_of(user, now).is_empty()
+    }
+
+    /// Whether a list of this user has a session that is open.
+    pub(super) fn has_session(&self, list: &EntryValue, user: &str, now: Wall) -> bool {
+        let mut sessions = lines_of(list).filter_map(ListLine::read).filter(|line| line.kind == BROWSER);
+        sessions.any(|line| !self.has_expired(line.expires, now) && self.is_open(&line, user))
+    }
+
+    /// Whether the session in this line has not been ended by a logout or a cutoff.
+    fn is_open(&self, line: &ListLine<'_>, user: &str) -> bool {
+        let has_ended = self.entries.contains(&EntryId::session(line.name));
+        !has_ended && !self.has_later_cutoff(&[CutoffSubject::Everybody, CutoffSubject::User(user)], line.cutoff)
+    }
+
+    /// The apps that hold a refresh token of a user, and those that the user allowed something, by the clients' ids.
+    pub fn apps_of(&self, user: &str, now: Wall) -> Vec<ListedApp> {
+        let allowed = self.consents(user).filter_map(|(client, _)| Some((client, self.consented_app(user, client)?)));
+        let mut apps: BTreeMap<&str, ListedApp> = allowed.collect();
+        let lines: Vec<ListLine<'_>> = self.lines(user, APP, now).collect();
+        // Clients are scanned only if the user has a connected app.
+        let unstored = self.consents(user).filter(|(_, consent)| consent.client_name.is_some());
+        let clients = self.ids(Client::COLLECTION, "").map(|id| &**id).chain(unstored.map(|(client, _)| client));
+        let clients = clients.take_while(|_| !lines.is_empty());
+        for client in clients {
+            let id = short_id(client);
+            for line in
+                lines.iter().filter(|line| line.name.starts_with(&id) && self.is_unrevoked(line, user, client))
+            {
+                apps.entry(client).or_default().add(line);
+            }
+        }
+        apps.into_iter().filter_map(|(client, app)| self.with_client_name(user, client, app)).collect()
+    }
+
+    /// The access that one app has to a user's data; `None` if it has none.
+    pub fn access_of(&self, user: &str, client: &str, now: Wall) -> Option<ListedApp> {
+        let (mut app, id) = (self.consented_app(user, client), short_id(client));
+        for line in self.lines(user, APP, now).filter(|line| line.name.starts_with(&id)) {
+            if self.is_unrevoked(&line, user, client) {
+                app.get_or_insert_default().add(&line);
+            }
+        }
+        self.with_client_name(user, client, app?)
+    }
+
+    /// Whether an existing app has any access to a user's data, according to [`View::access_of`].
+    pub(super) fn is_used(&self, client: &str, user: &str, now: Wall) -> bool {
+        let id = short_id(client);
+        let mut lines = self.lines(user, APP, now).filter(|line| line.name.starts_with(&id));
+        lines.any(|line| self.is_unrevoked(&line, user, client)) || self.consent(user, client).is_some()
+    }
+
+    /// When a user signed in last, here or at an app. The time is known only while one of their sessions or apps is
+    /// still listed.
+    pub fn last_sign_in(&self, user: &str) -> Option<Wall> {
+        let list = self.entries.get(&list_entry_id(*self.get::<Sub>(user)?))?;
+        lines_of(list).filter_map(ListLine::read).map(|line| line.since).max()
+    }
+
+    /// Whether one of the user's listed sessions or refresh tokens has not expired, even if it was revoked.
+    pub(crate) fn has_unexpired_listing(&self, user: &str, now: Wall) -> bool {
+        self.lines(user, BROWSER, now).chain(self.lines(user, APP, now)).next().is_some()
+    }
+
+    /// A user's consent for an app, as an item in their list of connected apps.
+    fn consented_app(&self, user: &str, client: &str) -> Option<ListedApp> {
+        let consent = self.consent(user, client)?;
+        let (given, scopes) = (consent.given, consent.scopes.clone());
+        Some(ListedApp { since: given, latest: given, scopes, ..ListedApp::default() })
+    }
+
+    fn with_client_name(&self, user: &str, client: &str, app: ListedApp) -> Option<ListedApp> {
+        let unstored = || self.of_user::<Consent>(user, &Consent::id(user, client))?.client_name.clone();
+        let name = self.get::<Client>(client).map(|client| client.name.clone()).or_else(unstored)?;
+        Some(ListedApp { client: client.to_owned(), name, ..app })
+    }
+
+    /// Whether the refresh token in this line has neither expired nor been revoked.
+    pub(super) fn is_line_valid(&self, line: &ListLine<'_>, user: &str, client: &str, now: Wall) -> bool {
+        !self.has_expired(line.expires, now) && self.is_unrevoked(line, user, client)
+    }
+
+    /// Whether the refresh token in this line has not been revoked.
+    fn is_unrevoked(&self, line: &ListLine<'_>, user: &str, client: &str) -> bool {
+        let stays_connected = line.extra.first().is_some_and(|extra| extra & STAYS_CONNECTED != 0);
+        !self.has_later_cutoff(&Consent::subjects(user, client), line.cutoff)
+            && (stays_connected || !self.has_session_ended(line))
+    }
+
+    fn lines(&self, user: &str, kind: u8, now: Wall) -> impl Iterator<Item = ListLine<'_>> {
+        let user = self.user(user).filter(|user| !user.is_disabled);
+        let list = user.and_then(|user| self.entries.get(&list_entry_id(user.sub)));
+        let lines = list.into_iter().flat_map(lines_of).filter_map(ListLine::read);
+        lines.filter(move |line| line.kind == kind && !self.has_expired(line.expires, now))
+    }
+
+    /// Returns true if one of these subjects has a cutoff that is later than `known`.
+    fn has_later_cutoff(&self, subjects: &[CutoffSubject<'_>], known: u64) -> bool {
+        subjects.iter().any(|subject| latest_cutoff(&self.cutoffs(&[*subject])) > known)
+    }
+
+    /// Returns true if the session in which the app obtained access has ended.
+    fn has_session_ended(&self, line: &ListLine<'_>) -> bool {
+        let sid = |rest: u8| std::array::from_fn(|at| line.name.get(CLIENT_BYTES + at).copied().unwrap_or(rest));
+        self.entries.range(EntryId::session(sid(0))..=EntryId::session(sid(0xff))).next().is_some()
+    }
+}
+
+/// The expiry for an entry whose last line expires at the given time.
+pub fn listed_until(expires: Wall) -> Wall {
+    expires.after(Duration::from_secs(1))
+}

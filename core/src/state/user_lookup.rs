@@ -1,0 +1,265 @@
+//! Resolves a typed name to a user: by the exact login name, its normalized form, an alias, or a verified email
+//! address that only one user has.
+//!
+//! Login names are looked up among the cells. This index holds the other names: e-mail addresses, verified or not, and the normalized forms of
+//! login names that are not normalized themselves.
+
+use std::fmt;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use minicbor::Decoder;
+
+use super::former_subject::SubjectIndex;
+use super::name::{display_form, is_normalized_ascii, looks_like_email, normalize_name};
+use super::{CellId, CollectionValue, Namespace, Profile, User, Value, View};
+use crate::crdt::{Cell, DottedStore};
+use crate::mutants::{self, Mutant};
+
+/// An index from normalized names to users, for all names except normalized login names. It is derived from the cells. With a million
+/// users, it takes about 20 bytes for each name.
+///
+/// A user may be listed under a name that they no longer have, so callers must check the user's cells.
+#[derive(Clone, Default)]
+pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex);
+
+/// The CBOR keys of two fields of [`Profile`].
+const EMAIL: u32 = 8;
+const EMAIL_VERIFIED: u32 = 9;
+
+/// A truncated hash of a normalized name. Users whose names collide share a list.
+type NameBucket = u16;
+
+impl UserNameIndex {
+    /// The index of all users in a store.
+    pub fn of(cells: &DottedStore<CellId, Value>) -> UserNameIndex {
+        let first = CellId::new(Profile::COLLECTION, "");
+        let users = cells.range(first..).take_while(|(cell, _)| cell.collection == Profile::COLLECTION);
+        let mut listed: Vec<(NameBucket, Arc<str>)> = Vec::new();
+        for (user, cell) in users {
+            for_each_indexed_name(&user.id, cell, |name| listed.push((bucket_of(name), user.id.clone())));
+        }
+        listed.sort_unstable();
+        listed.dedup();
+        let mut aliases = UserNameIndex(OrdMap::new(), SubjectIndex::of(cells));
+        for users in listed.chunk_by(|one, next| one.0 == next.0) {
+            aliases.0.insert(users[0].0, users.iter().map(|(_, user)| user.clone()).collect());
+        }
+        aliases
+    }
+
+    /// Updates the index after a user's profile changed.
+    pub fn note(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
+        self.1.note(cells, changed);
+        if changed.collection != Profile::COLLECTION {
+            return;
+        }
+        let Some(cell) = cells.get(changed) else { return };
+        for_each_indexed_name(&changed.id, cell, |name| self.insert(cells, bucket_of(name), &changed.id));
+    }
+
+    /// The index of users by subject identifier.
+    pub(super) fn subjects(&self) -> &SubjectIndex {
+        &self.1
+    }
+
+    fn insert(&mut self, cells: &DottedStore<CellId, Value>, at: NameBucket, user: &Arc<str>) {
+        let listed = self.0.get(&at).map_or(&[][..], |users| &users[..]);
+        if listed.contains(user) {
+            return;
+        }
+        // Old names are removed only when the length of the list reaches a power of two, so that long lists are seldom checked.
+        let is_due = listed.len().is_power_of_two();
+        let stays = |other: &&Arc<str>| !is_due || is_indexed_at(cells, other, at);
+        let users = listed.iter().filter(stays).chain([user]).cloned().collect();
+        self.0.insert(at, users);
+    }
+
+    fn candidates(&self, form: &str) -> &[Arc<str>] {
+        self.0.get(&bucket_of(form)).map_or(&[], |users| &users[..])
+    }
+}
+
+impl View {
+    /// Resolves typed input to a login name: by the exact name, its normalized form, an alias, or a verified email
+    /// address that only one user has.
+    pub fn find_user(&self, typed: &str) -> Option<Arc<str>> {
+        self.find_named(typed).or_else(|| self.find_by_address(typed))
+    }
+
+    /// Resolves typed input to a login name, or normalizes it if no user matches. Failed sign-ins are counted under
+    /// this name.
+    pub fn resolve_login_name(&self, typed: &str) -> Arc<str> {
+        self.find_user(typed).unwrap_or_else(|| normalize_name(typed).into())
+    }
+
+    /// The same as [`View::find_user`], for login names and aliases only. If several users have names with the same form, each is found
+    /// only by their exact name.
+    pub fn find_named(&self, typed: &str) -> Option<Arc<str>> {
+        let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
+        if mutants::on(Mutant::AliasBeatsKey) {
+            return by_alias().or_else(|| self.find_by_key(typed));
+        }
+        self.find_by_key(typed).or_else(by_alias)
+    }
+
+    fn find_by_key(&self, typed: &str) -> Option<Arc<str>> {
+        let (spelled, form) = (display_form(typed), normalize_name(typed));
+        let exact = [typed, &spelled, &form].into_iter().find(|name| self.user(name).is_some());
+        exact.map(Arc::from).or_else(|| unique(self.namesakes(&form)))
+    }
+
+    /// The same as [`View::find_user`], for e-mail addresses only. An address that two users have finds neither of them.
+    pub fn find_by_address(&self, typed: &str) -> Option<Arc<str>> {
+        if !looks_like_email(typed) {
+            return None;
+        }
+        let typed = normalize_name(typed);
+        let has_address =
+            |user: User<'_>| user.profile.verified_address().is_some_and(|address| normalize_name(address) == typed);
+        let candidates = self.aliases.candidates(&typed).iter();
+        let candidates = candidates.filter(|user| has_name(&self.cells, user, |name| name == typed));
+        unique(candidates.filter(|user| self.user(user).is_some_and(has_address)))
+    }
+
+    /// The only user who has this email address without having verified it. Such an address never signs a user in, but
+    /// it shows whose sign-in has failed.
+    pub fn find_by_unverified_address(&self, typed: &str) -> Option<Arc<str>> {
+        let typed = looks_like_email(typed).then(|| normalize_name(typed))?;
+        let has_address = |User { profile, .. }: User<'_>| {
+            profile.verified_address().is_none()
+                && profile.email.as_deref().is_some_and(|own| normalize_name(own) == typed)
+        };
+        unique(self.aliases.candidates(&typed).iter().filter(|user| self.user(user).is_some_and(has_address)))
+    }
+
+    /// Whether this is the verified email address of any user other than `user`.
+    pub fn is_address_of_another(&self, address: &str, user: &str) -> bool {
+        let address = normalize_name(address);
+        let has_address =
+            |other: User<'_>| other.profile.verified_address().is_some_and(|own| normalize_name(own) == address);
+        let others = self.aliases.candidates(&address).iter().filter(|other| ***other != *user);
+        let mut others = others.filter(|other| has_name(&self.cells, other, |name| name == address));
+        others.any(|other| self.user(other).is_some_and(has_address))
+    }
+
+    /// Whether any user has this email address, verified or not.
+    pub fn is_address_in_use(&self, address: &str) -> bool {
+        let address = normalize_name(address);
+        let has_address =
+            |user: User<'_>| user.profile.email.as_deref().is_some_and(|own| normalize_name(own) == address);
+        self.aliases.candidates(&address).iter().any(|user| self.user(user).is_some_and(has_address))
+    }
+
+    /// A user whose login name or alias has the same normalized form as `name`.
+    pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
+        self.key_namesake(name).or_else(|| Some(self.alias_owners(Namespace::Users, name).first()?.0.into()))
+    }
+
+    /// Like [`View::namesake`], without aliases.
+    pub(crate) fn key_namesake(&self, name: &str) -> Option<Arc<str>> {
+        self.find_by_key(name).or_else(|| self.namesakes(&normalize_name(name)).next().cloned())
+    }
+
+    /// Returns true if a name is free in any form: no user has it as login name, alias or verified e-mail address, and it is not in the users
+    /// file.
+    pub fn is_name_unused(&self, name: &str) -> bool {
+        let wanted = normalize_name(name);
+        let in_file = self.config.users.iter().any(|user| normalize_name(&user.name) == wanted);
+        let matches =
+            |user: &Arc<str>| has_name(&self.cells, user, |name| name == wanted) && self.user(user).is_some();
+        let is_alias = !self.alias_owners(Namespace::Users, name).is_empty();
+        !in_file && !is_alias && self.user(&wanted).is_none() && !self.aliases.candidates(&wanted).iter().any(matches)
+    }
+
+    /// Users whose login names are not normalized, and have this normalized form.
+    fn namesakes<'a>(&'a self, wanted: &'a str) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
+        let listed = self.aliases.candidates(wanted).iter();
+        listed.filter(move |user| normalize_name(user) == wanted && self.user(user).is_some())
+    }
+
+    /// Updates the index of users' alternative names after a cell changed.
+    pub fn note_aliases(&mut self, changed: &CellId) {
+        self.aliases.note(&self.cells, changed);
+    }
+}
+
+impl Profile {
+    /// The e-mail address, if it was verified.
+    pub fn verified_address(&self) -> Option<&str> {
+        self.email.as_deref().filter(|_| self.email_verified == Some(true))
+    }
+}
+
+/// The only item, or `None` if there are several.
+fn unique<'a>(mut users: impl Iterator<Item = &'a Arc<str>>) -> Option<Arc<str>> {
+    users.next().filter(|_| users.next().is_none()).cloned()
+}
+
+fn bucket_of(form: &str) -> NameBucket {
+    let mut hasher = DefaultHasher::new();
+    form.hash(&mut hasher);
+    hasher.finish() as NameBucket
+}
+
+/// Passes each of a user's normalized names to `visit`, except the login name itself. All concurrent profiles are
+/// read, because the clock determines which one applies.
+fn for_each_name(user: &str, cell: &Cell<Value>, mut visit: impl FnMut(&str)) {
+    if !is_normalized_ascii(user) && cell.is_live() {
+        let name = normalize_name(user);
+        if name != user {
+            visit(&name);
+        }
+    }
+    addresses(cell, true).for_each(|address| visit(&address));
+}
+
+/// Passes every name under which the index lists a user to `list`: those of [`for_each_name`], and unverified addresses.
+fn for_each_indexed_name(user: &str, cell: &Cell<Value>, mut list: impl FnMut(&str)) {
+    for_each_name(user, cell, &mut list);
+    addresses(cell, false).for_each(|address| list(&address));
+}
+
+fn is_indexed_at(cells: &DottedStore<CellId, Value>, user: &Arc<str>, at: NameBucket) -> bool {
+    let mut found = false;
+    let cell = cells.get(&CellId::new(Profile::COLLECTION, user.clone()));
+    cell.into_iter().for_each(|cell| for_each_indexed_name(user, cell, |name| found |= bucket_of(name) == at));
+    found
+}
+
+/// The normalized email addresses in all concurrent profiles, either the verified ones or the others.
+fn addresses(cell: &Cell<Value>, are_verified: bool) -> impl Iterator<Item = String> {
+    let all = cell.siblings().filter_map(|sibling| address_in(sibling.value.raw()));
+    all.filter(move |(_, is_verified)| *is_verified == are_verified).map(|(address, _)| normalize_name(address))
+}
+
+fn has_name(cells: &DottedStore<CellId, Value>, user: &Arc<str>, predicate: impl Fn(&str) -> bool) -> bool {
+    let mut found = false;
+    let cell = cells.get(&CellId::new(Profile::COLLECTION, user.clone()));
+    cell.into_iter().for_each(|cell| for_each_name(user, cell, |name| found |= predicate(name)));
+    found
+}
+
+/// Extracts the email address, and whether it is verified, from an encoded profile. Decoding the whole profile would
+/// keep every user's profile in memory.
+fn address_in(profile: &[u8]) -> Option<(&str, bool)> {
+    let mut reader = Decoder::new(profile);
+    let (mut fields, mut address) = (reader.map().ok()??, None);
+    while fields > 0 {
+        match reader.u32().ok()? {
+            EMAIL => address = Some(reader.str().ok()?),
+            EMAIL_VERIFIED => return address.zip(Some(reader.bool().unwrap_or(false))),
+            _ => reader.skip().ok()?,
+        }
+        fields -= 1;
+    }
+    address.zip(Some(false))
+}
+
+/// Shows only the size, because the names are personal data.
+impl fmt::Debug for UserNameIndex {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Aliases({})", self.0.len())
+    }
+}

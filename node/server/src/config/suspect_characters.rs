@@ -1,0 +1,122 @@
+//! Decides what an unintended character in the value of an option means: an error, a warning, or nothing.
+
+use std::path::{Path, PathBuf};
+
+use symbolon_core::characters::SuspiciousChar;
+
+use super::Settings;
+use super::options::OptionKind;
+use crate::crypto::secret_text;
+
+/// Options of the directory that are always ASCII. The others contain names from the directory.
+const ASCII_IN_DIRECTORY: [&str; 4] = ["urls", "login", "id", "nodes_attributes"];
+/// Options with names that only have to equal a name elsewhere, which may contain the same character.
+const NAMES: [&str; 9] = [
+    "cluster.name",
+    "node.name",
+    "gossip.allowed_nodes",
+    "users.admin_group",
+    "users.helper_group",
+    "pages.help",
+    "mail.user",
+    "upstream.groups",
+    "upstream.allowed_groups",
+];
+/// Larger secret files are not examined.
+const MAX_SECRET_FILE_BYTES: u64 = 4096;
+
+/// What follows from a suspect in a value that is otherwise valid.
+pub(super) enum Consequence {
+    Error,
+    /// The value may work as it is, because it only has to equal a value elsewhere.
+    Warning,
+    /// The value is a path, which is right if this part of it exists.
+    ErrorUnlessExists(PathBuf),
+}
+
+/// The first suspect in the strings of an option's value. `source` is the value as it was written.
+pub(super) fn find(
+    key: &str,
+    kind: OptionKind,
+    strings: &[&str],
+    source: &str,
+) -> Option<(SuspiciousChar, Consequence)> {
+    strings.iter().find_map(|string| {
+        let string = part_to_check(key, string)?;
+        Some((SuspiciousChar::in_identifier(string, source)?, consequence(key, kind, string)))
+    })
+}
+
+/// Like [`find`], for an environment variable. Docker's `--env-file` also leaves straight quotes in the value.
+pub(super) fn find_in_variable(
+    key: &str,
+    kind: OptionKind,
+    strings: &[&str],
+    source: &str,
+) -> Option<(SuspiciousChar, Consequence)> {
+    let quoted = |string: &&str| {
+        Some((SuspiciousChar::unremoved_quote(part_to_check(key, string)?)?, consequence(key, kind, string)))
+    };
+    find(key, kind, strings, source).or_else(|| strings.iter().chain([&source]).find_map(quoted))
+}
+
+/// The part of a value that must not contain a suspect; `None` for text that is only displayed.
+fn part_to_check<'a>(key: &str, value: &'a str) -> Option<&'a str> {
+    match key {
+        "pages.name" | "upstream.title" => None,
+        "pages.help" => Some(value.trim()).filter(|help| !help.contains(' ') && help.contains(['/', '@'])),
+        "mail.from" => value.rsplit('<').next().map(str::trim),
+        // The setters of these options remove the same characters.
+        "mail.server" | "mail.user" | "upstream.issuer" => Some(value.trim()),
+        "upstream.client_id" | "upstream.client_secret" => {
+            Some(value.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}'))
+        }
+        _ if is_secret(key) => Some(value.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])),
+        _ => Some(value),
+    }
+}
+
+fn is_secret(key: &str) -> bool {
+    key.ends_with("password") || key.ends_with("secret")
+}
+
+fn consequence(key: &str, kind: OptionKind, value: &str) -> Consequence {
+    let is_from_directory = key.strip_prefix("directory.").is_some_and(|name| !ASCII_IN_DIRECTORY.contains(&name));
+    if kind == OptionKind::Path || key == "pages.texts" {
+        let is_suspect = |path: &&Path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            SuspiciousChar::in_identifier(&name, &name).is_some()
+        };
+        let whole = Path::new(value);
+        Consequence::ErrorUnlessExists(whole.ancestors().find(is_suspect).unwrap_or(whole).to_owned())
+    } else if NAMES.contains(&key) || is_from_directory || is_secret(key) {
+        Consequence::Warning
+    } else {
+        Consequence::Error
+    }
+}
+
+/// A warning for each password or secret file with a suspect. The secret is used as it is, since it may be right.
+pub(super) fn in_secret_files(settings: &Settings) -> Vec<String> {
+    let files = [
+        ("mail.password_file", &settings.mail.password_file),
+        ("directory.password_file", &settings.directory.password_file),
+        ("link.secret_file", &settings.link.secret_file),
+        ("link.previous_secret_file", &settings.link.previous_secret_file),
+    ];
+    let warning = |(key, path): (&str, &Option<PathBuf>)| {
+        // A pipe can be read only once.
+        let path = path.as_ref().filter(|path| path.is_file())?;
+        let secret = secret_text::read(path, MAX_SECRET_FILE_BYTES).ok()?;
+        let secret = std::str::from_utf8(secret.trim_ascii()).ok()?;
+        // Generated link secrets may be wrapped over several lines.
+        let is_link = key.starts_with("link.");
+        let suspect = if is_link {
+            SuspiciousChar::hidden(secret, secret)
+        } else {
+            SuspiciousChar::in_identifier(secret, secret)
+        }?;
+        Some(format!("{key}: {}: the secret contains {suspect}", path.display()))
+    };
+    files.into_iter().filter_map(warning).collect()
+}

@@ -1,0 +1,65 @@
+//! A cache of valid signatures: those that this node verified lately, and those that it made itself. To verify one
+//! again costs as much as everything else in an answer together, and most tokens come back to a node more than once.
+//! Invalid signatures are never cached.
+
+use std::sync::{Mutex, PoisonError};
+
+use aws_lc_rs::digest::{Context, SHA256};
+use symbolon_core::crypto::{PublicPoint, Signature};
+
+/// The number of rows in the cache. Together they hold 16,384 signatures in half a megabyte.
+const ROWS: usize = 4096;
+const SLOTS_PER_ROW: usize = 4;
+/// The longest message whose signature is cached. Longer ones, such as peers' frames, arrive only once.
+const MAX_MESSAGE_BYTES: usize = 8192;
+
+/// A table of hashes, each over key, signature and message. A full row evicts its oldest hash.
+pub(crate) struct SignatureCache(Box<[Mutex<CacheSet>]>);
+
+/// The cache key of a signature.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct SignatureDigest([u8; 32]);
+
+#[derive(Default)]
+struct CacheSet {
+    digests: [SignatureDigest; SLOTS_PER_ROW],
+    oldest: usize,
+}
+
+impl Default for SignatureCache {
+    fn default() -> SignatureCache {
+        SignatureCache((0..ROWS).map(|_| Mutex::default()).collect())
+    }
+}
+
+impl SignatureDigest {
+    /// Computes the cache key of a signature: a hash over the public key, the signature and the message.
+    pub(crate) fn of(key: &PublicPoint, message: &[u8], signature: &Signature) -> Option<SignatureDigest> {
+        if message.len() > MAX_MESSAGE_BYTES {
+            return None;
+        }
+        let mut hash = Context::new(&SHA256);
+        // Key and signature have fixed lengths, so no other three parts give the same bytes.
+        [key, signature.as_slice(), message].into_iter().for_each(|part| hash.update(part));
+        hash.finish().as_ref().try_into().ok().map(SignatureDigest)
+    }
+}
+
+impl SignatureCache {
+    /// Whether the signature is cached as valid.
+    pub(crate) fn has(&self, digest: SignatureDigest) -> bool {
+        self.row(digest).lock().unwrap_or_else(PoisonError::into_inner).digests.contains(&digest)
+    }
+
+    /// Caches a valid signature.
+    pub(crate) fn add(&self, digest: SignatureDigest) {
+        let mut row = self.row(digest).lock().unwrap_or_else(PoisonError::into_inner);
+        let slot = row.oldest;
+        row.digests[slot] = digest;
+        row.oldest = (slot + 1) % SLOTS_PER_ROW;
+    }
+
+    fn row(&self, SignatureDigest(hash): SignatureDigest) -> &Mutex<CacheSet> {
+        &self.0[usize::from(u16::from_le_bytes([hash[0], hash[1]])) % ROWS]
+    }
+}

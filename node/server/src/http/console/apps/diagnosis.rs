@@ -1,0 +1,197 @@
+//! Explains in plain words why a sign-in at an app failed, and how to fix it. The audit trail has the protocol's error.
+
+use symbolon_core::state::Client;
+
+use super::Console;
+use super::launch_url::{display_host, segment};
+use crate::http::console::audit_format::url_safe;
+use crate::i18n::{SafeHtml, recognize};
+
+/// The scopes that every app may ask for, written as in an app's settings.
+const USUAL_SCOPES: &str = "openid profile email";
+/// An address of this length may have been truncated in the audit trail.
+const MAX_ADDRESS_CHARS: usize = 300;
+
+/// The explanation of a failed sign-in, with its remedies.
+pub(super) struct Diagnosis<'a> {
+    pub(super) says: Vec<SafeHtml<'a>>,
+    pub(super) mends: Vec<AppRemedy<'a>>,
+    /// Whether the first remedy needs care, because it would allow a URI whose host or port differs from the app's
+    /// redirect URIs.
+    pub(super) is_doubtful: bool,
+}
+
+/// A button that fixes the problem, or leads to the page where it can be fixed.
+pub(super) struct AppRemedy<'a> {
+    pub(super) label: SafeHtml<'a>,
+    pub(super) address: String,
+    /// The form field that the button submits. Without one, the button is a link.
+    pub(super) field: Option<(&'static str, String)>,
+}
+
+/// The common causes of a failed sign-in.
+pub(super) enum FailureCause {
+    /// The app failed client authentication.
+    ClientAuthentication,
+    /// The app sent an unregistered redirect URI. The URI is included if the audit trail has all of it.
+    RedirectUri(Option<String>),
+    /// Like [`FailureCause::RedirectUri`], for a post-logout redirect URI.
+    PostLogoutUri(Option<String>),
+    NoRedirectUri,
+    Scope,
+    Pkce,
+    Verifier,
+    /// The app sent a different redirect URI when it redeemed the code.
+    RedirectUriMismatch,
+    Code,
+    Flow,
+    SignedOut,
+    NotReady,
+    Unknown,
+}
+
+impl FailureCause {
+    /// Derives the cause from the text of a refusal in the audit log. The text must have the current wording, which
+    /// `in_current_wording` gives to the entries of older versions.
+    pub(super) fn of(reason: &str) -> FailureCause {
+        let (error, why) = reason.split_once(": ").unwrap_or(("", reason));
+        let no_pkce = "PKCE is required: send code_challenge with code_challenge_method=S256";
+        match (error, why) {
+            _ if recognize(reason)
+                .is_some_and(|message| message.id() == "post_logout_redirect_uri_not_registered") =>
+            {
+                FailureCause::PostLogoutUri(address_in(reason))
+            }
+            _ if reason.contains("the redirect URI is not registered for this client") => {
+                FailureCause::RedirectUri(address_in(reason))
+            }
+            (_, "the redirect_uri parameter is missing" | "redirect_uri is missing") => FailureCause::NoRedirectUri,
+            ("invalid_client", _) => FailureCause::ClientAuthentication,
+            ("invalid_scope", _) => FailureCause::Scope,
+            ("invalid_request", _) if why.starts_with(no_pkce) => FailureCause::Pkce,
+            (_, "code_verifier does not match the authorization request's code_challenge") => FailureCause::Verifier,
+            _ if why.starts_with("redirect_uri does not match the authorization request") => {
+                FailureCause::RedirectUriMismatch
+            }
+            (_, "the user's session has ended or access was revoked") => FailureCause::SignedOut,
+            ("invalid_grant", _) => FailureCause::Code,
+            ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => FailureCause::Flow,
+            ("temporarily_unavailable", _) => FailureCause::NotReady,
+            _ => FailureCause::Unknown,
+        }
+    }
+
+    /// Whether the app's settings now allow what was refused.
+    pub(super) fn is_fixed(&self, client: &Client) -> bool {
+        match self {
+            FailureCause::RedirectUri(Some(address)) => client.redirect_uris.contains(address),
+            FailureCause::PostLogoutUri(Some(address)) => client.post_logout_redirect_uris.contains(address),
+            FailureCause::Pkce => !client.needs_pkce(),
+            _ => false,
+        }
+    }
+
+    /// Explains the cause in the reader's language, with its remedies.
+    pub(super) fn explain<'a>(&self, console: &'a Console, (id, client): (&str, &Client)) -> Diagnosis<'a> {
+        let (texts, site, app) = (&console.app.text, console.app.site(), client.name.as_str());
+        let (text, own) = (&texts.app_trouble, format!("/ui/apps/{}", segment(id)));
+        let settings = || AppRemedy::page(texts.app_trial.settings(), site.at(&format!("{own}/settings")));
+        let form = |label, field, value: &str| {
+            let field = Some((field, value.to_owned()));
+            AppRemedy { label, address: site.at(&format!("{own}/trial")), field }
+        };
+        let (says, mends) = match self {
+            FailureCause::ClientAuthentication if client.auth_method.has_secret() => {
+                let new = AppRemedy::page(texts.app_secret.go(), site.at(&format!("{own}/secret")));
+                (vec![text.secret(app)], vec![new, settings()])
+            }
+            FailureCause::ClientAuthentication if !client.is_confidential() => {
+                (vec![text.no_secret(app)], vec![settings()])
+            }
+            FailureCause::ClientAuthentication => (vec![text.key(app)], vec![settings()]),
+            FailureCause::RedirectUri(Some(address)) => {
+                let says = [text.address(app, address), text.address_own(), text.address_else(app)].into_iter();
+                let warning = expected_host(client, address).map(|place| text.address_far(place));
+                (says.chain(warning).collect(), vec![form(text.allow(), "address", address)])
+            }
+            FailureCause::RedirectUri(None) => {
+                let page = AppRemedy::page(texts.one_app.ways_back(), site.at(&own));
+                (vec![text.some_address(app)], vec![page])
+            }
+            FailureCause::PostLogoutUri(Some(address)) => {
+                let says = [text.sign_out_address(app, address), text.sign_out_own(), text.address_else(app)];
+                let warning = expected_host(client, address).map(|place| text.address_far(place));
+                (
+                    says.into_iter().chain(warning).collect(),
+                    vec![form(text.allow_sign_out(), "after_sign_out", address)],
+                )
+            }
+            FailureCause::PostLogoutUri(None) => {
+                let page = AppRemedy::page(texts.one_app.after_sign_out(), site.at(&own));
+                (vec![text.some_sign_out_address(app)], vec![page])
+            }
+            FailureCause::NoRedirectUri => (vec![text.no_address(app)], vec![settings()]),
+            FailureCause::Scope => (vec![text.scope(app, USUAL_SCOPES)], vec![settings()]),
+            FailureCause::Pkce if client.has_private_credentials() && client.fapi2 != Some(true) => {
+                (vec![text.pkce(app), text.pkce_or()], vec![settings(), form(text.without_pkce(), "without", "pkce")])
+            }
+            FailureCause::Pkce => (vec![text.pkce(app)], vec![settings()]),
+            FailureCause::Verifier => (vec![text.verifier(app)], Vec::new()),
+            FailureCause::RedirectUriMismatch => (vec![text.other_address(app)], vec![settings()]),
+            FailureCause::Code => (vec![text.code(app)], Vec::new()),
+            FailureCause::Flow => (vec![text.flow(app)], vec![settings()]),
+            FailureCause::SignedOut => (vec![text.signed_out(app)], Vec::new()),
+            FailureCause::NotReady => (vec![text.not_ready(app)], Vec::new()),
+            FailureCause::Unknown => (vec![text.unclear(app)], Vec::new()),
+        };
+        let is_doubtful = match self {
+            FailureCause::RedirectUri(Some(address)) | FailureCause::PostLogoutUri(Some(address)) => {
+                expected_host(client, address).is_some()
+            }
+            _ => false,
+        };
+        Diagnosis { says, mends, is_doubtful }
+    }
+}
+
+impl<'a> AppRemedy<'a> {
+    pub(super) fn page(label: SafeHtml<'a>, address: String) -> AppRemedy<'a> {
+        AppRemedy { label, address, field: None }
+    }
+}
+
+impl<'a> Diagnosis<'a> {
+    /// A user was denied access to the app. The remedy links to the page that explains why.
+    pub(super) fn access_denied(console: &'a Console, (id, client): (&str, &Client), user: &str) -> Diagnosis<'a> {
+        let (text, page) = (&console.app.text, format!("/ui/people/{}/why?app={}", url_safe(user), url_safe(id)));
+        let mends = vec![AppRemedy::page(text.person.see_why(), console.app.site().at(&page))];
+        Diagnosis { says: vec![text.app_trial.barred(user, &client.name)], mends, is_doubtful: false }
+    }
+
+    /// A request had an unknown client id, and no request arrived with this app's id.
+    pub(super) fn unknown_id(console: &'a Console, (id, client): (&str, &Client), named: &str) -> Diagnosis<'a> {
+        let settings = console.app.site().at(&format!("/ui/apps/{}/settings", segment(id)));
+        let text = &console.app.text;
+        let says = match named {
+            "" => text.app_trouble.no_id(&client.name, id),
+            named => text.app_trouble.other_id(named, &client.name, id),
+        };
+        let mends = vec![AppRemedy::page(text.app_trial.settings(), settings)];
+        Diagnosis { says: vec![says], mends, is_doubtful: false }
+    }
+}
+
+/// The host and port of the app's first redirect URI, if no redirect URI shares those of `address`.
+fn expected_host<'a>(client: &'a Client, address: &str) -> Option<&'a str> {
+    let mut hosts = client.redirect_uris.iter().map(|known| display_host(known));
+    let first = hosts.next()?;
+    (first != display_host(address) && hosts.all(|known| known != display_host(address))).then_some(first)
+}
+
+/// The address in a refusal. One that was cut off or has unusual characters is left out.
+fn address_in(reason: &str) -> Option<String> {
+    let (_, rest) = reason.split_once(": \"")?;
+    let (address, _) = rest.split_once('"')?;
+    let is_whole = !address.contains('\\') && address.chars().count() < MAX_ADDRESS_CHARS;
+    (is_whole && !address.is_empty()).then(|| address.to_owned())
+}

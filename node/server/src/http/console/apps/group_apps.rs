@@ -1,0 +1,96 @@
+//! The apps to which a group gives access, and the roles that its members have in them.
+
+use std::collections::BTreeSet;
+
+use symbolon_core::state::{Client, View};
+
+use super::access::AccessSummary;
+use super::launch_url::segment;
+use super::settings::recipe_of;
+use super::user_facing_apps;
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::Role;
+
+/// The most apps that a group's page lists in each category.
+const MAX_LISTED: usize = 50;
+
+/// The apps for people, sorted by how they relate to one group.
+#[derive(Default)]
+pub(in crate::http::console) struct GroupApps<'a> {
+    /// Apps that are for this group, or in which it gives a role.
+    pub(in crate::http::console) own: TruncatedApps<'a>,
+    /// Apps in which the group grants a role, although only other groups have access.
+    pub(in crate::http::console) closed: TruncatedApps<'a>,
+    /// All other apps that everybody may use.
+    pub(in crate::http::console) for_all: TruncatedApps<'a>,
+}
+
+/// A list of apps, truncated for display.
+#[derive(Default)]
+pub(in crate::http::console) struct TruncatedApps<'a> {
+    pub(in crate::http::console) shown: Vec<GroupAppRow<'a>>,
+    /// How many follow them.
+    pub(in crate::http::console) more: usize,
+}
+
+pub(in crate::http::console) struct GroupAppRow<'a> {
+    pub(in crate::http::console) name: &'a str,
+    pub(in crate::http::console) page: String,
+    /// The roles that the group's members have in the app.
+    pub(in crate::http::console) roles: Vec<SafeHtml<'static>>,
+    /// The groups that the app is for; empty if it is for everybody.
+    pub(in crate::http::console) groups: String,
+}
+
+impl<'a> TruncatedApps<'a> {
+    fn add(&mut self, app: GroupAppRow<'a>) {
+        match self.shown.len() < MAX_LISTED {
+            true => self.shown.push(app),
+            false => self.more += 1,
+        }
+    }
+}
+
+impl<'a> GroupApps<'a> {
+    pub(in crate::http::console) fn find(view: &'a View, text: &Texts, group: &str) -> GroupApps<'a> {
+        let mut found = GroupApps::default();
+        for (id, client) in user_facing_apps(view) {
+            let summary = AccessSummary::of(view, id);
+            let groups = summary.for_groups();
+            let roles = roles_of(client).filter(|(of, _)| *of == group);
+            let app = GroupAppRow {
+                name: &client.name,
+                page: format!("/ui/apps/{}", segment(id)),
+                roles: roles.map(|(_, role)| SafeHtml::with_code(&text.say(&role.about))).collect(),
+                groups: groups.as_ref().map(|groups| groups.join(", ")).unwrap_or_default(),
+            };
+            match groups {
+                Some(groups) if groups.contains(&group) => found.own.add(app),
+                None if !app.roles.is_empty() => found.own.add(app),
+                None => found.for_all.add(app),
+                // A disabled app is not listed here, because its own page says that it is disabled.
+                Some(groups) if !app.roles.is_empty() && !groups.is_empty() => found.closed.add(app),
+                Some(_) => {}
+            }
+        }
+        found
+    }
+}
+
+/// The groups that give people a role in an app, each with the role.
+fn roles_of(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
+    let chosen = |role: &Role| client.recipe.as_ref()?.get(&role.name).map(String::as_str);
+    let roles = recipe_of(client).into_iter().flat_map(|recipe| &recipe.role);
+    roles.map(move |role| (chosen(role).unwrap_or(&role.group), role))
+}
+
+/// The groups that grant a role in an app without having access to it, and the groups that have access. `None` if no
+/// role is affected.
+pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
+    let summary = AccessSummary::of(view, id);
+    let groups = summary.for_groups().filter(|groups| !groups.is_empty())?;
+    let closed: BTreeSet<&str> = roles_of(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
+    let closed: Vec<&str> = closed.into_iter().map(|group| view.group_name(group)).collect();
+    let groups: Vec<&str> = groups.into_iter().map(|group| view.group_name(group)).collect();
+    (!closed.is_empty()).then(|| (closed.join(", "), groups.join(", ")))
+}

@@ -1,0 +1,65 @@
+//! Lists the apps that a user may access, by the same rules as sign-in and `symbolon why`.
+
+use symbolon_core::admin::SignInObstacle;
+use symbolon_core::state::{Client, DenialReason, View};
+
+use super::launch_url::segment;
+use super::user_facing_apps;
+
+/// A person's page names at most this many apps, and counts the others.
+const MAX_LISTED: usize = 50;
+
+/// The first apps that a person may use, sorted by name.
+pub(in crate::http::console) struct UsableApps<'a> {
+    pub(in crate::http::console) shown: Vec<UsableApp<'a>>,
+    /// The number of usable apps beyond those listed.
+    pub(in crate::http::console) more: usize,
+}
+
+pub(in crate::http::console) struct UsableApp<'a> {
+    id: &'a str,
+    pub(in crate::http::console) name: &'a str,
+    /// The app requires a second factor, which the person has to set up when they sign in there.
+    pub(in crate::http::console) lacks_second_factor: bool,
+}
+
+impl<'a> UsableApps<'a> {
+    pub(in crate::http::console) fn of(view: &'a View, user: &str) -> UsableApps<'a> {
+        let may_use = view.may_use_each(user);
+        let usable = user_facing_apps(view).filter_map(|(id, client)| {
+            let verdict = may_use(id);
+            let lacks_second_factor = verdict == Err(DenialReason::NoSecondFactor);
+            (verdict.is_ok() || lacks_second_factor).then_some(UsableApp {
+                id,
+                name: &client.name,
+                lacks_second_factor,
+            })
+        });
+        let mut shown: Vec<UsableApp<'a>> = usable.collect();
+        shown.sort_by_cached_key(|app| app.name.to_lowercase());
+        let more = shown.len().saturating_sub(MAX_LISTED);
+        shown.truncate(MAX_LISTED);
+        UsableApps { shown, more }
+    }
+}
+
+impl UsableApp<'_> {
+    pub(in crate::http::console) fn page(&self) -> String {
+        format!("/ui/apps/{}", segment(self.id))
+    }
+}
+
+/// The ids and names of the apps whose rules or protocols keep a person out.
+pub(in crate::http::console) fn inaccessible_apps<'a>(
+    view: &'a View,
+    user: &'a str,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let may_use = view.may_use_each(user);
+    let is_closed = move |id: &str, client: &Client| {
+        may_use(id).is_err_and(|barred| barred != DenialReason::NoSecondFactor)
+            || SignInObstacle::of_protocol(view, (id, client), Some(user)).is_some()
+    };
+    user_facing_apps(view)
+        .filter(move |(id, client)| is_closed(id, client))
+        .map(|(id, client)| (&**id, client.name.as_str()))
+}

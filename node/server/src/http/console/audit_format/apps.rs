@@ -1,0 +1,122 @@
+//! The wording of audit lines about apps: the action, and the settings that changed.
+
+use serde_json::Value;
+use symbolon_core::state::Client;
+
+use super::{AuditEvent, AuditFormatter};
+use crate::http::console::apps::field_texts;
+use crate::i18n::SafeHtml;
+
+/// The prefixes, in audit lines, of the collections that control who may use an app.
+const RULES: &str = "app_rules/";
+const DENIALS: &str = "app_denials/";
+
+impl AuditFormatter<'_> {
+    pub(super) fn of_app(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, not) = (&self.text.actions, &self.text.refusals);
+        let app = &match app_of(event) {
+            "" => self.text.trail.some_app(),
+            id if self.view.get::<Client>(id).is_none() => SafeHtml::escape(former_name(event).unwrap_or(id)),
+            id => self.entity(&format!("clients/{id}")),
+        };
+        Some(match event.action {
+            "create_client" | "register" => [done.app_added(app), not.app_added(app)],
+            "edit_client" | "manage_registration" if event.is_new => [done.app_added(app), not.app_added(app)],
+            "edit_client" | "manage_registration" => [self.describe_edit(event, app), not.app_changed(app)],
+            "upgrade_secret" => [done.secret_upgraded(app), not.app_changed(app)],
+            "delete_client" => [done.app_deleted(app), not.app_deleted(app)],
+            "set_app_logo" | "remove_app_logo" => {
+                [done.app_changed_in(app, self.text.logo.label()), not.app_changed(app)]
+            }
+            "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
+            "authorize" if event.actor.starts_with("user ") => {
+                [done.app_entered(self.user(event, ""), app), not.turned_away(self.user(event, ""), app)]
+            }
+            "forward_auth" => [done.app_entered(self.user(event, ""), app), not.app_opened(app)],
+            "ldap_bind" => [done.ldap_bind(self.user(event, ""), app), not.ldap_bind(app)],
+            "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), not.app_opened(app)],
+            "token" | "userinfo" => match event.details["user"].as_str() {
+                Some(user) => [done.token_for(app, self.user(event, user)), not.token_issued(app)],
+                None => [done.token_issued(app), not.token_issued(app)],
+            },
+            "introspect" => [done.token_judged(app), not.token_judged(app)],
+            "revoke" => [done.token_revoked(app), not.token_revoked(app)],
+            "post_logout_redirect" => [not.logout_redirect(app), not.logout_redirect(app)],
+            "tell_apps" => [done.apps_told(), not.saved(app)],
+            "authorize_device" => [done.device_asked(app), not.device_asked(app)],
+            "answer_device" | "find_device" => [done.device_answered(app), not.device_answered(app)],
+            _ => return None,
+        })
+    }
+
+    /// Describes what an edit changed in an app, if the audit line records it. Older lines only name the app.
+    fn describe_edit(&self, event: &AuditEvent<'_>, app: &SafeHtml<'_>) -> SafeHtml<'static> {
+        let (done, details) = (&self.text.actions, event.details);
+        let was_disabled = details["was_out_of_use"] == true;
+        let mut sentences = Vec::new();
+        match (details.get("for"), was_disabled) {
+            (None, _) => {}
+            (Some(Value::Array(groups)), _) if groups.is_empty() => sentences.push(done.out_of_use(app)),
+            (Some(Value::Array(groups)), _) => {
+                let groups =
+                    groups.iter().filter_map(Value::as_str).map(|name| self.entity(&format!("groups/{name}")));
+                let groups = SafeHtml::join(groups, ", ");
+                sentences.push(if was_disabled { done.back_for(app, groups) } else { done.only_for(app, groups) });
+            }
+            (Some(_), true) => sentences.push(done.back_for_all(app)),
+            (Some(_), false) => sentences.push(done.for_all(app)),
+        }
+        match details.get("second_factor") {
+            None => {}
+            Some(Value::Null) => sentences.push(done.needs_no_second_step(app)),
+            Some(_) => sentences.push(done.needs_second_step(app)),
+        }
+        if let Some(fields) = details["fields"].as_array() {
+            let fields = fields.iter().filter_map(Value::as_str).map(|field| self.field(field));
+            sentences.push(done.app_changed_in(app, SafeHtml::join(fields, ", ")));
+        }
+        let is_of_rule = [RULES, DENIALS].iter().any(|of| event.entry.starts_with(of));
+        match sentences.is_empty() {
+            true if is_of_rule => done.rule_changed(app).into_owned(),
+            true => done.app_changed(app).into_owned(),
+            false => SafeHtml::join(sentences, " · "),
+        }
+    }
+
+    /// The label that an app's page uses for a setting.
+    pub(super) fn field(&self, name: &str) -> SafeHtml<'static> {
+        let (page, new) = (&self.text.one_app, &self.text.new_app);
+        let label = match name {
+            "client_name" => new.name(),
+            "redirect_uris" => page.ways_back(),
+            "post_logout_redirect_uris" => page.after_sign_out(),
+            "backchannel_logout_uri" => page.sign_out_call(),
+            "scope" => page.scopes(),
+            "access_token_ttl_s" => page.life(),
+            "access_token_claims" => page.token_claims(),
+            "claim_mappings" => self.text.mappings.title(),
+            "mapped_claims_only" => self.text.mappings.only_mapped(),
+            "service_attributes" => self.text.mappings.service(),
+            "current_names" => self.text.rename.current_names(),
+            other => field_texts(self.text, other).map_or_else(|| SafeHtml::escape(other), |(label, _)| label),
+        };
+        label.into_owned()
+    }
+}
+
+/// The name of a deleted app, if the entry has it.
+fn former_name<'a>(event: &AuditEvent<'a>) -> Option<&'a str> {
+    match event.changes.as_array().into_iter().flatten().find(|change| change["field"] == "client_name") {
+        Some(change) => change["new"].as_str().or(change["old"].as_str()),
+        None => Some(event.subject)
+            .filter(|name| !name.is_empty() && matches!(event.action, "create_client" | "register")),
+    }
+}
+
+/// The id of the app that a line is about; empty if it names none.
+fn app_of<'a>(event: &AuditEvent<'a>) -> &'a str {
+    let of_denial = || event.entry.strip_prefix(DENIALS)?.split_once(" in ").map(|(_, id)| id);
+    let of_entry =
+        event.entry.strip_prefix("clients/").or_else(|| event.entry.strip_prefix(RULES)).or_else(of_denial);
+    of_entry.or_else(|| event.entry.strip_prefix("app_logos/")).unwrap_or(event.subject)
+}

@@ -1,0 +1,20 @@
+//! Audit entries about imports.
+
+use super::{AuditEvent, AuditFormatter};
+use crate::i18n::SafeHtml;
+
+impl AuditFormatter<'_> {
+    pub(super) fn of_import(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        if event.action != "import" {
+            return None;
+        }
+        let count = |key: &str| event.details[key].as_array().map_or(0, Vec::len).to_string();
+        let text = &self.text.audit_changes;
+        let source = &if event.subject == "csv" { text.csv_file() } else { SafeHtml::escape(event.subject) };
+        let done = match ["users", "groups", "apps"].iter().any(|key| event.details[*key].is_array()) {
+            true => self.text.actions.imported(source, count("users"), count("groups"), count("apps")),
+            false => text.imported(source),
+        };
+        Some([done, self.text.refusals.imported(source)])
+    }
+}

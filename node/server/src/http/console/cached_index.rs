@@ -1,0 +1,115 @@
+//! Indexes that stay in memory for as long as administrators use them.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use tokio::sync::Notify;
+
+use crate::http::App;
+
+/// How often an index catches up with changes, so that no request has much catching up to wait for.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// An index is dropped this long after its last use.
+const IDLE_TIMEOUT_MS: u64 = 600_000;
+/// The minimum time between rebuilds of an index. The time is also at least a hundred times that of a build.
+const MIN_REBUILD_MS: u64 = 5_000;
+/// A page waits this long for an index that is being built.
+const BUILD_WAIT: Duration = Duration::from_millis(30);
+
+/// An index that is built from one view and updated from later views.
+pub(in crate::http) trait Index: Sized + Send + 'static {
+    /// Whether the index accumulates stale entries, so that it must be rebuilt now and then.
+    const NEEDS_REBUILDS: bool = false;
+
+    fn of(view: &View, now: Wall) -> Self;
+    fn keep_up(&mut self, view: &View, now: Wall);
+    /// The field of `App` that caches this index.
+    fn cache(app: &App) -> &CachedIndex<Self>;
+}
+
+/// Holds an index while it is in use.
+pub(in crate::http) struct CachedIndex<T> {
+    index: Mutex<Option<T>>,
+    /// The tick of the last use.
+    last_used: AtomicU64,
+    is_maintained: AtomicBool,
+    built: Notify,
+}
+
+impl<T> Default for CachedIndex<T> {
+    fn default() -> CachedIndex<T> {
+        let (index, last_used, is_maintained) = (Mutex::new(None), AtomicU64::new(0), AtomicBool::new(false));
+        CachedIndex { index, last_used, is_maintained, built: Notify::new() }
+    }
+}
+
+impl<T: Index> CachedIndex<T> {
+    /// Queries the index, updated to this view. `None` if the index is not built yet; it will be soon.
+    pub(super) fn with<R>(&self, app: &Arc<App>, view: &View, query: impl FnOnce(&mut T) -> R) -> Option<R> {
+        self.begin(app);
+        let mut index = self.lock();
+        let index = index.as_mut()?;
+        index.keep_up(view, app.now());
+        Some(query(index))
+    }
+
+    /// Waits a moment for an index that is being made. A small cluster has it at once.
+    pub(super) async fn wait_for_build(&self, app: &Arc<App>) {
+        let built = self.built.notified();
+        self.begin(app);
+        if self.lock().is_none() {
+            let _ = tokio::time::timeout(BUILD_WAIT, built).await;
+        }
+    }
+
+    fn begin(&self, app: &Arc<App>) {
+        self.last_used.store(app.clock.now().tick.0, Ordering::Relaxed);
+        if !self.is_maintained.swap(true, Ordering::Relaxed) {
+            tokio::spawn(maintain::<T>(Arc::downgrade(app)));
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<T>> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Builds an index, and keeps it until it has been unused for a long time or the node stops.
+async fn maintain<T: Index>(app: Weak<App>) {
+    let mut due = build::<T>(&app).await;
+    loop {
+        tokio::time::sleep(UPDATE_INTERVAL).await;
+        let now = {
+            let Some(app) = app.upgrade() else { return };
+            let (cache, now) = (T::cache(&app), app.clock.now());
+            let is_idle = now.tick.0 > cache.last_used.load(Ordering::Relaxed) + IDLE_TIMEOUT_MS;
+            let mut index = cache.lock();
+            let Some(index) = index.as_mut().filter(|_| !is_idle) else {
+                *index = None;
+                cache.is_maintained.store(false, Ordering::Relaxed);
+                return;
+            };
+            index.keep_up(&app.handle.view(), now.wall);
+            now.tick.0
+        };
+        if T::NEEDS_REBUILDS && now >= due {
+            due = build::<T>(&app).await;
+        }
+    }
+}
+
+/// Builds a new index while the old one stays in use. Returns when the next rebuild is due.
+async fn build<T: Index>(app: &Weak<App>) -> u64 {
+    let parts = |app: Arc<App>| (app.handle.view().clone(), app.clock.now(), app.blocking_pool.clone());
+    let Some((view, now, pool)) = app.upgrade().map(parts) else { return 0 };
+    let built = pool.compute(move || T::of(&view, now.wall)).await;
+    let Some(app) = app.upgrade() else { return 0 };
+    let cache = T::cache(&app);
+    *cache.lock() = built;
+    cache.built.notify_waiters();
+    let end = app.clock.now().tick;
+    end.0 + MIN_REBUILD_MS.max(100 * end.0.saturating_sub(now.tick.0))
+}

@@ -1,0 +1,192 @@
+//! The console pages that find, invite, edit and disable users. Each destructive action has its own confirmation
+//! page.
+
+mod actions;
+mod app_passwords;
+mod bulk;
+mod bulk_pages;
+mod edit;
+mod enrolment;
+mod export;
+mod filter;
+mod help_desk;
+mod import;
+mod import_pages;
+mod index;
+mod invitations;
+mod invite;
+mod link;
+mod list;
+mod lookup;
+mod offboarding;
+mod show;
+pub(super) mod why;
+
+use askama::filters::urlencode_strict;
+use axum::response::{IntoResponse, Response};
+use symbolon_core::config::Upstream;
+use symbolon_core::state::{Credential, View};
+use symbolon_core::uri;
+
+use super::{Console, ConsoleUser};
+use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::login::sign_in_pages::sign_in_for;
+use crate::i18n::SafeHtml;
+
+pub use self::export::users_csv;
+pub(in crate::http) use self::index::UserSearchIndex;
+pub(super) use self::lookup::{UserMatch, match_user};
+pub(super) use self::offboarding::actor_name;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/people", get(list::list, Need::VIEW_USERS))
+        .merge(bulk::routes())
+        .merge(import::routes())
+        .merge(invitations::routes())
+        .route("/ui/people/new", get(invite::show_form, Need::VIEW.fresh()).post(invite::invite, Need::CHANGE))
+        .route("/ui/people/{name}", get(show::show, Need::VIEW_USERS))
+        // The trailing slash makes the page of a user called `new` reachable.
+        .route("/ui/people/{name}/", get(show::show, Need::VIEW_USERS))
+        .route("/ui/people/{name}/edit", get(edit::show, Need::VIEW).post(edit::save, Need::CHANGE))
+        .route("/ui/people/{name}/groups", get(show::show, Need::VIEW).post(show::change_groups, Need::CHANGE))
+        .route("/ui/people/{name}/claims", get(show::show, Need::VIEW).post(show::change_claim, Need::CHANGE))
+        .route("/ui/people/{name}/end", get(show::show, Need::VIEW).post(show::end_one, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/app-passwords",
+            get(show::show, Need::VIEW_USERS).post(app_passwords::revoke, Need::REVOKE_APP_PASSWORDS),
+        )
+        .route("/ui/people/{name}/why", get(why::show, Need::VIEW_USERS).post(why::remove_denial, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/link",
+            get(link::confirm, Need::CREATE_LINKS.fresh()).post(link::submit, Need::CREATE_LINKS.fresh()),
+        )
+        .route(
+            "/ui/people/{name}/enrollment-link",
+            get(enrolment::confirm, Need::VIEW.fresh()).post(enrolment::submit, Need::CHANGE.fresh()),
+        )
+        .route(
+            "/ui/people/{name}/offboard",
+            get(offboarding::show, Need::VIEW).post(offboarding::submit, Need::CHANGE),
+        )
+        .route("/ui/people/{name}/{act}", get(actions::confirm, Need::VIEW).post(actions::submit, Need::CHANGE))
+}
+
+pub(super) fn page_of(name: &str) -> String {
+    let end = if name == "new" { "/" } else { "" };
+    format!("{}{end}", user_path(name))
+}
+
+/// The URL prefix of all pages about a person.
+fn user_path(name: &str) -> String {
+    format!("/ui/people/{}", url_encode(name))
+}
+
+/// The URL of the page that confirms a change of membership, if it appoints or dismisses an administrator, or gives a
+/// role to exposed credentials.
+pub(super) fn confirmation_url(view: &View, name: &str, group: &str, belongs: bool) -> Option<String> {
+    let act = match (group == view.admin_group(), belongs) {
+        (true, true) => "administrator",
+        (true, false) => "dismiss",
+        (false, true) if !group.is_empty() && view.confers_role(group) && view.withholds_role(name, group) => {
+            "help-desk"
+        }
+        (false, _) => return None,
+    };
+    Some(format!("{}/{act}", user_path(name)))
+}
+
+/// The URLs and labels of the pages that replace a user's exposed credentials.
+fn resets<'a>(console: &'a Console, view: &View, name: &str) -> Vec<(String, SafeHtml<'a>)> {
+    let (text, exposure) = (&console.app.text.person, view.exposure(name).unwrap_or_default());
+    let at = |page: &str| console.app.site().at(&format!("{}/{page}", user_path(name)));
+    let password = (exposure.password && !is_in_directory(view, name)).then(|| (at("link"), text.new_password()));
+    password.into_iter().chain(exposure.factors.then(|| (at("factors"), text.reset_factors()))).collect()
+}
+
+/// The warning about a user's exposed credentials, with a remedy for each kind that they have.
+fn exposure_warning(console: &Console, view: &View, name: &str) -> SafeHtml<'static> {
+    let text = &console.app.text.person;
+    let accounts = view.exposure(name).filter(|it| !it.accounts.is_empty()).map(|_| text.exposed_accounts());
+    let mut lines = Vec::from_iter([text.exposed()].into_iter().chain(accounts));
+    for (page, label) in resets(console, view, name) {
+        lines.push(SafeHtml::link(&page, &label.plain()));
+    }
+    SafeHtml::join(lines, "<br>")
+}
+
+/// Encodes a text for the path or the query string of a URL.
+pub(super) fn url_encode(text: &str) -> String {
+    let Ok(encoded) = urlencode_strict(text);
+    encoded.to_string()
+}
+
+pub(super) fn display_name<'a>(view: &'a View, name: &'a str) -> &'a str {
+    view.user(name).and_then(|user| user.profile.name.as_deref()).unwrap_or_else(|| view.user_name(name))
+}
+
+fn user_not_found(name: &str) -> Response {
+    ApiError::new(404, "not_found", format!("user {name:?} does not exist")).into_response()
+}
+
+/// A person's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
+fn sign_in_methods<'a>(reader: &'a ConsoleUser, view: &View, name: &str) -> Vec<SafeHtml<'a>> {
+    let text = &reader.app.text.people;
+    let password = view.credential(name).map(|credential| match credential.is_in_directory() {
+        true => text.by_directory(),
+        false if view.has_second_factor(name) => text.by_two_steps(),
+        false => text.by_password(),
+    });
+    let passkey = (!view.usable_passkeys(name).is_empty()).then(|| text.by_passkey());
+    let provider = |issuer: &str| {
+        let known = view.upstreams().find(|upstream| upstream.account_issuer() == issuer);
+        SafeHtml::escape(known.map_or(issuer, Upstream::label))
+    };
+    let accounts = view.upstream_identities(name);
+    let accounts: Vec<SafeHtml<'a>> = match reader.is_admin() {
+        true => accounts.into_iter().map(|(_, account)| provider(&account.issuer)).collect(),
+        false => accounts.first().map(|_| text.by_provider()).into_iter().collect(),
+    };
+    password.into_iter().chain(passkey).chain(accounts).collect()
+}
+
+/// Whether the directory has the password of a person, so that no link changes it.
+fn is_in_directory(view: &View, name: &str) -> bool {
+    view.credential(name).is_some_and(Credential::is_in_directory)
+}
+
+/// Redirects an administrator to sign in again unless they did so recently. Their form input is preserved.
+pub(super) fn require_recent_with(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
+    let typed = String::from_utf8_lossy(form);
+    let back = uri::with_query(page, &format!("{SAVED_FORM_PARAM}={}", url_encode(&typed)));
+    console.require_recent_sign_in().map_err(|_| sign_in_for(&console.app, &back))
+}
+
+/// The query parameter that carries form input across a sign-in.
+pub(super) const SAVED_FORM_PARAM: &str = "typed";
+
+/// What is wrong with a form, and at which field.
+#[derive(Default)]
+struct FormProblem {
+    field: String,
+    text: String,
+}
+
+impl FormProblem {
+    fn new(field: &str, text: String) -> FormProblem {
+        FormProblem { field: field.to_owned(), text }
+    }
+
+    /// Errors begin with the name of the field, if one is to blame.
+    fn of(error: &ApiError, fields: &[&str]) -> FormProblem {
+        match error.message.split_once(": ") {
+            Some((field, text)) if fields.contains(&field) => FormProblem::new(field, text.to_owned()),
+            _ => FormProblem::new("", error.message.clone()),
+        }
+    }
+
+    fn at(&self, field: &str) -> &str {
+        if self.field == field { &self.text } else { "" }
+    }
+}

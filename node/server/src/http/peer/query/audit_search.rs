@@ -1,0 +1,37 @@
+//! Returns entries of this node's audit log to another member, where an administrator requested them.
+
+use std::sync::Arc;
+
+use symbolon_core::query::{MAX_ANSWER_BYTES, Query};
+
+use crate::http::App;
+use crate::http::admin::audit_log::MAX_LINES;
+use crate::http::admin::cluster_audit::AuditRequest;
+
+/// The name of this query kind.
+pub(crate) const KIND: &str = "trail";
+
+/// Returns as many of the latest entries as fit in one response.
+pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
+    let mut request: AuditRequest =
+        serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
+    request.limit = request.limit.min(MAX_LINES);
+    let (start, end) = match request.coverage {
+        true => (format!(r#"{{"coverage":{},"lines":["#, serde_json::json!(app.audit_coverage().await?)), "]}"),
+        false => ("[".to_owned(), "]"),
+    };
+    let lines = app.audit_entries(request.into()).await?;
+    let mut answer = start.clone().into_bytes();
+    for line in lines {
+        let line = line.to_string();
+        if answer.len() + line.len() + end.len() >= MAX_ANSWER_BYTES {
+            break;
+        }
+        if answer.len() > start.len() {
+            answer.push(b',');
+        }
+        answer.extend_from_slice(line.as_bytes());
+    }
+    answer.extend_from_slice(end.as_bytes());
+    Ok(answer)
+}

@@ -1,0 +1,102 @@
+//! Counts sign-ins and the tokens that apps get. Labels have fixed values: never the name of a user, an app or a machine.
+
+use symbolon_core::oauth::grants::{self, Grant};
+
+use super::Metrics;
+
+const SIGN_INS: &str = "symbolon_sign_ins_total";
+const SECOND_FACTORS: &str = "symbolon_second_factors_total";
+const TOKENS: &str = "symbolon_tokens_total";
+
+/// The outcome label of every successful operation.
+pub const OK: &str = "ok";
+/// The sign-in method, named after the first credential that the user presents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SignInMethod {
+    /// A password that the cluster itself verifies.
+    Password,
+    /// A password that the organisation's LDAP directory verifies.
+    Directory,
+    Passkey,
+    /// An account at another provider.
+    Provider,
+    /// A link with which a user sets a new password or passkey.
+    Link,
+    /// A Kerberos ticket.
+    Kerberos,
+}
+
+impl SignInMethod {
+    const ALL: [SignInMethod; 6] = [
+        SignInMethod::Password,
+        SignInMethod::Directory,
+        SignInMethod::Passkey,
+        SignInMethod::Provider,
+        SignInMethod::Link,
+        SignInMethod::Kerberos,
+    ];
+
+    fn name(self) -> &'static str {
+        match self {
+            SignInMethod::Password => "password",
+            SignInMethod::Directory => "directory",
+            SignInMethod::Passkey => "passkey",
+            SignInMethod::Provider => "provider",
+            SignInMethod::Link => "link",
+            SignInMethod::Kerberos => "kerberos",
+        }
+    }
+
+    /// Outcomes whose first event should raise an alert. Their counters begin at zero.
+    fn initial_outcomes(self) -> &'static [&'static str] {
+        match self {
+            SignInMethod::Password => &[OK, "bad_credentials", "too_many_guesses"],
+            SignInMethod::Directory => &[OK, "bad_credentials", "too_many_guesses", "directory_silent"],
+            SignInMethod::Passkey => &[OK, "bad_passkey"],
+            SignInMethod::Provider => &[OK, "provider_silent"],
+            SignInMethod::Link => &[OK],
+            SignInMethod::Kerberos => &[OK, "bad_ticket", "directory_silent"],
+        }
+    }
+}
+
+impl Metrics {
+    /// Counts a sign-in by its method, and by its outcome: success or the reason for refusal.
+    pub fn sign_in(&self, method: SignInMethod, outcome: &'static str) {
+        self.count(SIGN_INS, [("way", method.name()), ("outcome", outcome)]).increment(1);
+    }
+
+    /// Counts a second-factor attempt by its kind and outcome.
+    pub fn second_factor(&self, kind: &'static str, outcome: &'static str) {
+        self.count(SECOND_FACTORS, [("kind", kind), ("outcome", outcome)]).increment(1);
+    }
+
+    /// Counts a token request by its `grant_type` and outcome.
+    pub fn token(&self, grant_type: Option<&str>, outcome: &'static str) {
+        let grant = grant_type.and_then(Grant::parse).map_or("unknown", grant_label);
+        self.token_by(grant, outcome);
+    }
+
+    /// Counts a token request under a label that need not be an OAuth grant, such as a password login.
+    pub fn token_by(&self, method: &'static str, outcome: &'static str) {
+        self.count(TOKENS, [("grant", method), ("outcome", outcome)]).increment(1);
+    }
+
+    /// Creates the usual counters with the value 0. Prometheus sees no increase in a counter that appears with its first event.
+    pub(super) fn init_counters(&self) {
+        for method in SignInMethod::ALL {
+            for outcome in method.initial_outcomes() {
+                self.count(SIGN_INS, [("way", method.name()), ("outcome", *outcome)]).increment(0);
+            }
+        }
+        self.count(SECOND_FACTORS, [("kind", "code"), ("outcome", OK)]).increment(0);
+        for grant in grants::ALL {
+            self.count(TOKENS, [("grant", grant_label(grant)), ("outcome", OK)]).increment(0);
+        }
+    }
+}
+
+/// The last word of a `grant_type`, such as `device_code`.
+fn grant_label(grant: &'static Grant) -> &'static str {
+    grant.name.rsplit(':').next().unwrap_or(grant.name)
+}

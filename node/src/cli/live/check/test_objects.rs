@@ -1,0 +1,253 @@
+//! The test objects of a check: a scope, a client and a user with a name that nothing else has. They are removed however the check ends.
+
+use std::time::Duration;
+
+use serde_json::{Map, Value, json};
+use symbolon_api::clients::{ClientResponse, ClientSecret};
+use symbolon_api::receipt::Receipt;
+use symbolon_api::users::UserBody;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+use super::app::CheckApp;
+use super::{Check, CheckedNode};
+use crate::cli::Failure;
+use crate::cli::live::connection::segment;
+use crate::cli::live::{fetch_all, password};
+use crate::cli::reply::Reply;
+use symbolon_server::crypto::provider as crypto;
+
+/// The test app's redirect URI. It is never requested, and its host never resolves (RFC 6761, section 6.4).
+pub(super) const REDIRECT_URI: &str = "https://check.invalid/back";
+/// How long other nodes may take to receive the test objects.
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest time for removing the test objects.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(15);
+/// The delay before a failed deletion is retried.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CheckAppKind {
+    /// An app to which a user signs in.
+    Interactive,
+    /// A service that gets tokens for itself.
+    Service,
+}
+
+pub(super) struct TestObjects {
+    kind: CheckAppKind,
+    /// The name of the scope, the user and the client.
+    pub(super) name: String,
+    pub(super) password: Zeroizing<String>,
+    client_secret: Zeroizing<String>,
+    /// The test objects whose creation was requested, and which may therefore exist.
+    requested: Vec<TestObject>,
+}
+
+/// A test object, with its noun in commands. The id of a client is not known before the client is made.
+struct TestObject {
+    noun: &'static str,
+    id: Option<String>,
+}
+
+/// Signals that end a command.
+pub(super) struct Interrupts {
+    signals: [Signal; 3],
+    /// Whether a signal has been received.
+    is_ending: bool,
+}
+
+/// Makes the test objects, runs `act` with them, and removes them, also after a failure or a signal.
+pub(super) async fn with_test_objects(
+    check: &Check,
+    kind: CheckAppKind,
+    act: impl AsyncFnOnce(&TestObjects, &mut Interrupts) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let mut interrupts = Interrupts::listen()
+        .map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
+    let mut objects = TestObjects::new(kind);
+    // A signal has to wait until all objects are made: an object can only be removed if it is known.
+    let created = check.report.step(&check.home, kind.setup_label(), objects.create(check)).await;
+    let outcome = match created {
+        Ok(()) => act(&objects, &mut interrupts).await,
+        Err(failure) => Err(failure),
+    };
+    let begin = Instant::now();
+    let left = objects.remove(check, &mut interrupts).await;
+    if left.is_empty() {
+        check.report.record(&check.home, "deletes the test objects", begin.elapsed(), None);
+        return outcome;
+    }
+    let problem = format!("some test objects could not be deleted; delete them with: {}", left.join("; "));
+    check.report.record(&check.home, "deletes the test objects", begin.elapsed(), Some(&problem));
+    let first = outcome.err().map(|failure| failure.message().to_owned() + "\n").unwrap_or_default();
+    Err(Failure::Failed(first + &problem))
+}
+
+impl CheckAppKind {
+    fn setup_label(self) -> &'static str {
+        match self {
+            CheckAppKind::Interactive => "creates a test user, scope and client",
+            CheckAppKind::Service => "creates a test scope and client",
+        }
+    }
+}
+
+impl TestObjects {
+    fn new(kind: CheckAppKind) -> TestObjects {
+        let random = crypto::production().bytes::<6>();
+        let name = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+        let (password, client_secret) = (password::generate(password::MAX_REQUIRED_CHARS), Zeroizing::default());
+        TestObjects { kind, name: format!("check-{name}"), password, client_secret, requested: Vec::new() }
+    }
+
+    pub(super) fn app(&self, check: &Check) -> CheckApp {
+        let id = self.requested.iter().find(|object| object.noun == "client").and_then(|object| object.id.clone());
+        CheckApp {
+            client: check.node.peer_client.clone(),
+            id: id.unwrap_or_default(),
+            secret: self.client_secret.clone(),
+        }
+    }
+
+    async fn create(&mut self, check: &Check) -> Result<(), String> {
+        let name = self.name.clone();
+        self.track("scope", Some(name.clone()));
+        let scope = json!({ "description": "Temporary scope created by `symbolon check`." });
+        change(check, ("PUT", &format!("/api/admin/scopes/{name}")), &scope).await?;
+        let mut client = json!({ "client_name": name, "scope": name });
+        if self.kind == CheckAppKind::Interactive {
+            self.track("user", Some(name.clone()));
+            let profile = Map::from_iter([("name".to_owned(), json!("Test user of `symbolon check`"))]);
+            let user = UserBody {
+                username: Some(name.clone()),
+                password: Some(self.password.clone()),
+                profile,
+                ..UserBody::default()
+            };
+            change(check, ("POST", "/api/admin/users"), &json!(user)).await?;
+            client["redirect_uris"] = json!([REDIRECT_URI]);
+        }
+        self.track("client", None);
+        let others: Vec<&CheckedNode> =
+            check.nodes.iter().filter(|target| target.id.is_some() && target.origin != check.node.origin).collect();
+        let path = format!("/api/admin/clients?wait={}&timeout_ms={}", others.len(), REPLICATION_TIMEOUT.as_millis());
+        let created = change(check, ("POST", &path), &client).await?;
+        let ClientSecret { client_id, client_secret } = created.decode()?;
+        self.requested.last_mut().expect("the client was begun").id = Some(client_id);
+        self.client_secret = client_secret.ok_or("the response has no client_secret")?;
+        // A node that has the last change has all earlier ones, too.
+        let replicas = created.decode::<Receipt>()?.held_by;
+        // `symbolon check loop` runs long enough to report a node that lacks the objects by itself.
+        if self.kind == CheckAppKind::Service || replicas.len() >= others.len() {
+            return Ok(());
+        }
+        let lacks = |target: &&&CheckedNode| target.id.as_ref().is_none_or(|id| !replicas.contains(id));
+        let lacking: Vec<&str> = others.iter().filter(lacks).map(|target| target.name.as_str()).collect();
+        Err(format!(
+            "the test objects had not replicated to {} after {} s",
+            lacking.join(" and "),
+            REPLICATION_TIMEOUT.as_secs()
+        ))
+    }
+
+    fn track(&mut self, noun: &'static str, id: Option<String>) {
+        self.requested.push(TestObject { noun, id });
+    }
+
+    /// Removes all test objects. Returns the commands with which to remove any that remain.
+    async fn remove(&mut self, check: &Check, interrupts: &mut Interrupts) -> Vec<String> {
+        let removal = async {
+            while let Some(object) = self.requested.last_mut() {
+                match object.remove(check, &self.name).await {
+                    true => drop(self.requested.pop()),
+                    false => tokio::time::sleep(RETRY_DELAY).await,
+                }
+            }
+        };
+        tokio::select! {
+            () = removal => {}
+            () = tokio::time::sleep(CLEANUP_TIMEOUT) => {}
+            () = interrupts.second_signal() => {}
+        }
+        self.requested.iter().map(|object| object.command(&self.name)).collect()
+    }
+}
+
+impl TestObject {
+    /// Deletes the test object, and returns whether it is gone.
+    async fn remove(&mut self, check: &Check, name: &str) -> bool {
+        if self.id.is_none() {
+            match find_client(check, name).await {
+                Ok(None) => return true,
+                Ok(found) => self.id = found,
+                Err(_) => return false,
+            }
+        }
+        let id = segment(self.id.as_deref().unwrap_or_default());
+        let path = format!("/api/admin/{}s/{id}?wait=all&timeout_ms=500", self.noun);
+        let node = &check.node;
+        let elsewhere =
+            check.nodes.iter().filter(|target| node.has_cluster_credentials() && target.origin != node.origin);
+        let elsewhere = elsewhere.map(|target| target.origin.as_str());
+        for origin in [node.origin.as_str()].into_iter().chain(elsewhere) {
+            let answer = node.send(origin, ("DELETE", &path), None).await;
+            // Only the creating node's 404 counts: other nodes may not have received the object yet.
+            if answer.is_ok_and(|answer| answer.status < 300 || answer.status == 404 && origin == node.origin) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn command(&self, name: &str) -> String {
+        match &self.id {
+            Some(id) => format!("symbolon {} delete {id}", self.noun),
+            None => format!("symbolon client delete ID, with the ID that `symbolon client list` shows for {name}"),
+        }
+    }
+}
+
+impl Interrupts {
+    fn listen() -> std::io::Result<Interrupts> {
+        let [one, two, three] = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
+        Ok(Interrupts { signals: [one?, two?, three?], is_ending: false })
+    }
+
+    /// Resolves at the second signal. The first signal ends the check, and the second aborts the cleanup.
+    async fn second_signal(&mut self) {
+        if !self.is_ending {
+            self.next().await;
+        }
+        self.next().await;
+    }
+
+    /// Resolves at the next signal that asks the command to end.
+    pub(super) async fn next(&mut self) {
+        let [interrupt, terminate, hangup] = &mut self.signals;
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+        self.is_ending = true;
+    }
+}
+
+/// Finds a client by its name, if the answer with its id was lost.
+async fn find_client(check: &Check, name: &str) -> Result<Option<String>, Failure> {
+    let clients = fetch_all::<ClientResponse>(&check.node, "clients").await?;
+    Ok(clients.into_iter().find(|(client, _)| client.client_name == name).map(|(client, _)| client.client_id))
+}
+
+async fn change(check: &Check, endpoint: (&str, &str), body: &Value) -> Result<Reply, String> {
+    check.node.ask(endpoint, Some(body)).await.map_err(|failure| failure.message().to_owned())
+}
+
+/// 256 random bits.
+pub(super) fn random_text() -> Zeroizing<String> {
+    use base64::Engine;
+    let random = crypto::production().bytes::<32>();
+    Zeroizing::new(base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(*random))
+}

@@ -1,0 +1,151 @@
+//! Formats history entries, messages and times as text. The timeline, the story and the HTML page all use this
+//! wording.
+
+use std::collections::BTreeSet;
+
+use super::skipped;
+use crate::history::{DeliveryOutcome, Entry, History, HistoryEvent, LossReason, Message};
+
+/// Describes an entry in words, without its time and its node.
+pub fn entry(history: &History, entry: &Entry) -> String {
+    let node = |index: usize| history.node(index);
+    match &entry.kind {
+        HistoryEvent::Step { title, .. } => title.clone(),
+        HistoryEvent::Answer { what, .. } | HistoryEvent::Noted { what, .. } | HistoryEvent::Changed { what, .. } => {
+            what.clone()
+        }
+        HistoryEvent::Vain { what, why, .. } if why.starts_with(skipped::PREFIX) => format!("{what}: {why}"),
+        HistoryEvent::Vain { what, why, .. } => format!("{what}: rejected, {why}"),
+        HistoryEvent::Up { kept: true } => "up".into(),
+        HistoryEvent::Up { kept: false } => "up, with a replaced disk".into(),
+        HistoryEvent::Down => "down".into(),
+        HistoryEvent::Paused => "paused".into(),
+        HistoryEvent::Resumed => "resumed".into(),
+        HistoryEvent::Merged { from, what, full, way: _ } => {
+            let all = if *full { " (full sync)" } else { "" };
+            format!("{what} from {}{all}{}", node(*from), subjects(history, entry))
+        }
+        HistoryEvent::Refused { from, reason } => {
+            let sender = from.map_or("an unknown sender", node);
+            format!("reject a message from {sender}: {}", spaced(reason))
+        }
+        HistoryEvent::RoundFailed { with, reason: None } => format!("no response from {}", node(*with)),
+        HistoryEvent::RoundFailed { with, reason: Some(reason) } => {
+            format!("rejected by {}: {}", node(*with), spaced(reason))
+        }
+        HistoryEvent::Cut { links, .. } => partition(history, links),
+        HistoryEvent::Mended { cut: Some(_) } => "a partition heals".into(),
+        HistoryEvent::Mended { cut: None } => "all partitions heal".into(),
+        HistoryEvent::Clock { offset_ms: 0, .. } => "clock is correct".into(),
+        HistoryEvent::Clock { offset_ms, .. } => {
+            let side = if *offset_ms > 0 { "ahead" } else { "behind" };
+            format!("clock is {} {side}", span(offset_ms.unsigned_abs()))
+        }
+        HistoryEvent::Expected { title, held: true } => format!("expectation met {title}"),
+        HistoryEvent::Expected { title, held: false } => format!("expectation not met {title}"),
+        HistoryEvent::Scene { title } => title.clone(),
+        HistoryEvent::Heal => "heal all faults".into(),
+        HistoryEvent::Converged { after_ms } => format!("converged, {} after the heal", seconds(*after_ms)),
+        HistoryEvent::Failed { check, what } => format!("FAILS {check}: {what}"),
+    }
+}
+
+/// The names of an entry's subjects, as a suffix for its text. Empty unless the entry has one or two subjects.
+fn subjects(history: &History, entry: &Entry) -> String {
+    let names = entry.about.iter().filter_map(|index| Some(history.subjects.get(*index)?.as_str()));
+    let names: Vec<&str> = names.collect();
+    match names.len() {
+        1 | 2 => format!(": {}", names.join(", ")),
+        _ => String::new(),
+    }
+}
+
+/// A message in one line: from whom to whom, what it carried, and what became of it.
+pub fn message(history: &History, message: &Message) -> String {
+    let again = if message.again { "duplicate " } else { "" };
+    format!(
+        "{again}{} → {}  {}{}",
+        history.node(message.from),
+        history.node(message.to),
+        message.carried.what,
+        outcome(message)
+    )
+}
+
+/// Describes a message's delivery outcome, as a suffix that starts with a comma.
+pub fn outcome(message: &Message) -> String {
+    let took = |at_ms: u64| format!("{} ms", at_ms.saturating_sub(message.sent_ms));
+    let mut text = match message.fate {
+        DeliveryOutcome::UnderWay => ", still in flight".to_owned(),
+        DeliveryOutcome::Arrived { at_ms, .. } => format!(", {}", took(at_ms)),
+        DeliveryOutcome::Refused { at_ms, reason, .. } => format!(", {}, rejected: {}", took(at_ms), spaced(reason)),
+        DeliveryOutcome::Lost(LossReason::Weather) => ", lost".to_owned(),
+        DeliveryOutcome::Lost(LossReason::Cut) => ", lost: the link is cut".to_owned(),
+        DeliveryOutcome::Lost(LossReason::Down) => ", lost: the node is down".to_owned(),
+    };
+    if message.corrupt {
+        text += ", corrupted in transit";
+    }
+    text
+}
+
+/// Describes a cut: as a split if it partitions all nodes into two sides, otherwise link by link.
+pub fn partition(history: &History, links: &[(usize, usize)]) -> String {
+    let links: BTreeSet<(usize, usize)> = links.iter().copied().collect();
+    let both = links.iter().all(|(from, to)| links.contains(&(*to, *from)));
+    let names = |indices: &[usize]| indices.iter().map(|index| history.node(*index)).collect::<Vec<_>>().join(" ");
+    if let Some((near, far)) = sides(history.nodes.len(), &links).filter(|_| both) {
+        return format!("partition  {} | {}", names(&near), names(&far));
+    }
+    let one = |(from, to): &(usize, usize)| format!("{} ↛ {}", history.node(*from), history.node(*to));
+    format!("cut  {}", links.iter().map(one).collect::<Vec<_>>().join(", "))
+}
+
+/// The two sides of a cut, if it parts all nodes into two groups that cannot reach each other.
+pub fn sides(nodes: usize, links: &BTreeSet<(usize, usize)>) -> Option<(Vec<usize>, Vec<usize>)> {
+    let (first, _) = links.first()?;
+    let far: Vec<usize> = (0..nodes).filter(|node| links.contains(&(*first, *node))).collect();
+    let near: Vec<usize> = (0..nodes).filter(|node| !far.contains(node)).collect();
+    let all = near.iter().all(|one| far.iter().all(|other| links.contains(&(*one, *other))));
+    (all && links.len() == 2 * near.len() * far.len()).then_some((near, far))
+}
+
+/// A time as the timeline shows it: the time of day (UTC) where the wall clock is known, else seconds.
+pub fn timestamp(history: &History, at_ms: u64) -> String {
+    match history.since_ms.map(|since_ms| since_ms + at_ms) {
+        None => format!("{}.{:03}", at_ms / 1000, at_ms % 1000),
+        Some(ms) => {
+            let (hours, minutes, seconds) = (ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1000 % 60);
+            format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1000)
+        }
+    }
+}
+
+/// A time in seconds, with three decimals.
+pub fn seconds(ms: u64) -> String {
+    format!("{}.{:03} s", ms / 1000, ms % 1000)
+}
+
+/// A duration in the unit that suits it.
+pub fn span(ms: u64) -> String {
+    match ms {
+        0..1_000 => format!("{ms} ms"),
+        1_000..120_000 => format!("{:.1} s", ms as f64 / 1e3),
+        120_000..7_200_000 => format!("{} min", (ms as f64 / 6e3).round() / 10.0),
+        _ => format!("{:.1} h", ms as f64 / 3.6e6),
+    }
+}
+
+fn spaced(reason: &str) -> String {
+    reason.replace('_', " ")
+}
+
+/// The letters of a state: A to Z, then AA, AB and so on.
+pub fn letter(state: usize) -> String {
+    let last = char::from(b'A' + (state % 26) as u8);
+    if state < 26 { last.to_string() } else { format!("{}{last}", letter(state / 26 - 1)) }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{outcome as fate, partition as wall, timestamp as moment};

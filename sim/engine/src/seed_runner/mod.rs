@@ -1,0 +1,39 @@
+//! Runs many seeds on one or more machines. Provides worker threads, progress reporting, sharding, merging of
+//! results, and the determinism check. The world decides whether each run passes.
+
+mod confirm;
+mod determinism;
+mod histogram;
+mod interrupt;
+mod json_lines;
+mod merge;
+mod progress;
+mod save;
+mod scenario;
+mod seeds;
+mod steps;
+mod summary;
+mod workers;
+
+pub(crate) use confirm::{Confirmation, Outcome, confirm_file};
+pub(crate) use determinism::Program;
+pub(crate) use interrupt::{INTERRUPTED, Interrupt};
+pub use json_lines::command;
+pub(crate) use json_lines::{FailedSeed, Header, OutputLine, StopReason, replay};
+pub(crate) use merge::{MergedResults, merge, read};
+pub(crate) use progress::Progress;
+pub(crate) use save::SavedPlan;
+pub(crate) use scenario::Scenario;
+pub use scenario::replay_file;
+pub use seeds::Seeds;
+pub(crate) use seeds::Shard;
+pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
+pub(crate) use summary::summary;
+pub use workers::resolve_names;
+pub(crate) use workers::{Run, RunnerConfig, SeedResult, run, run_one, run_plan};
+
+pub use crate::panics::quietly;
+
+// Released names.
+#[doc(hidden)]
+pub use self::resolve_names as named;

@@ -1,0 +1,87 @@
+//! The `visits` check: an app with a back-channel logout URI is notified of every ended session in which it was used,
+//! within a deadline once it is reachable. It is never notified of a session that is still open.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+use symbolon_core::state::Client;
+
+use super::{CallLog, Check, Context, KindSet, LoggedCall, Moment, Observation, Result, RunEnd, bail};
+use crate::modes::Call;
+
+#[derive(Default)]
+pub(super) struct BackchannelLogoutCheck {
+    /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
+    /// ID tokens, with the nodes that sent it.
+    notified: BTreeMap<(String, String), BTreeSet<usize>>,
+    /// The notifications that were pending at the end of the run, each with the node that ended the session.
+    pending: BTreeMap<(String, String), String>,
+}
+
+impl Check for BackchannelLogoutCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::TOLD
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        if let Observation::Told { app, token } = observation {
+            let sid = sid_claim(token).context("a logout token does not identify its session")?;
+            self.notified.entry(((*app).to_owned(), sid)).or_default().insert(moment.node);
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
+        if end.converged_ms.is_none() || !log.no_disk_lost() {
+            return Ok(());
+        }
+        // An ID token contains a `sid` only if its app has a back-channel logout URI.
+        let visited = log.grants().filter_map(|grant| {
+            let sid = sid_claim(grant.id?)?;
+            Some(((grant.client.id.clone(), sid), log.code(grant.code)?))
+        });
+        let has_healed = |by: usize| end.nodes.iter().any(|one| one.node == by);
+        let has_pending = || end.nodes.iter().any(|one| !one.latest.pending_logouts().is_empty());
+        for (visit, code) in visited.collect::<BTreeMap<_, _>>() {
+            let (is_notified, ended) = (self.notified.contains_key(&visit), log.logout(code.session));
+            // A session that was ended on a node which did not heal may still be open on all others, though the app was
+            // notified.
+            let is_sender_here = self.notified.get(&visit).into_iter().flatten().any(|sender| has_healed(*sender));
+            let all_know = is_sender_here && ended.is_none_or(|logout| has_healed(logout.node));
+            if let Some(here) = end.find(|one| is_notified && all_know && one.accepts_session(code.session)) {
+                bail!("an app received a logout token for a session that {here} still accepts");
+            }
+            let ends_all = |logged: &&LoggedCall| {
+                let is_of_user =
+                    matches!(&logged.call, Call::EndSessions(user) if log.user(code.session) == Some(user));
+                is_of_user && logged.asked_ms > code.at_ms
+            };
+            let ended = ended.or_else(|| log.calls().find(ends_all));
+            let Some(logout) = ended.filter(|logout| has_healed(logout.node) && has_healed(code.by)) else {
+                continue;
+            };
+            let is_known = || end.nodes.iter().any(|one| one.latest.get::<Client>(&visit.0).is_some());
+            if !is_notified && is_known() {
+                let there = end.name(logout.node);
+                if !has_pending() {
+                    bail!("{there} ended a session, but no node sends a logout token to the app that used it");
+                }
+                self.pending.insert(visit, there.to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    fn outstanding(&self) -> Option<String> {
+        let (_, node) = self.pending.iter().find(|(visit, _)| !self.notified.contains_key(*visit))?;
+        Some(format!("{node} ended a session, but its app has not received a logout token"))
+    }
+}
+
+/// The `sid` in a token: the name of a session for the app that the token is for.
+fn sid_claim(token: &str) -> Option<String> {
+    let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+    serde_json::from_slice::<Value>(&claims).ok()?["sid"].as_str().map(str::to_owned)
+}

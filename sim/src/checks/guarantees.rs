@@ -1,0 +1,17 @@
+//! The `promises` check: while all nodes agree, a credential works until something ends it, works only for its owner,
+//! and discloses no more to an app than the user granted. Scripted operations test these guarantees, and this check
+//! reports their failures; see [`crate::scripts`].
+
+use super::{CallLog, Check, LoggedCall, Moment, Result, bail};
+use crate::modes::CallResult;
+
+pub(super) struct GuaranteeCheck;
+
+impl Check for GuaranteeCheck {
+    fn heard(&mut self, _: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
+        match &last.heard {
+            CallResult::Errand(Err(broken)) => bail!("{broken}"),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! The event loop of core mode. It takes the next event from the heap, delivers it to its node and applies the
+//! resulting effects.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::BuildHasher as _;
+
+use foldhash::quality::FixedState;
+use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, Fact, WriteId};
+use symbolon_core::request::Work;
+use symbolon_engine::Reseed;
+use symbolon_engine::event_queue::EventQueue;
+use symbolon_engine::faults::LinkFaults;
+
+use super::logout::LogoutTask;
+use super::node::CoreNode;
+use super::replica_client::RunningCall;
+use super::trace::Trace;
+use crate::checks::{Check, Moment, Observation};
+use crate::history::Index;
+use crate::model::Batch;
+use crate::modes::links::LinkQueues;
+use crate::modes::mutant::ActiveMutant;
+use crate::modes::nodes::FaultEnd;
+use crate::modes::runner::{Run, conditions, recording, scheduler};
+use crate::modes::simulated;
+
+/// A node that is woken more often than this within one millisecond is in an endless loop.
+const MAX_TICKS_PER_MS: u32 = 100;
+
+/// A scheduled event.
+pub(super) enum WorldEvent {
+    Tick { node: usize, incarnation: u64 },
+    // A frame arrives. `name` is its hash, if it was not altered on the way.
+    Request { from: usize, to: usize, bytes: Vec<u8>, name: Option<u64>, reply_to: Option<ReplyTo>, message: Index },
+    Reply { to: ReplyTo, outcome: Result<Vec<u8>, Option<symbolon_core::fault::Reject>>, message: Index },
+    CommitDone { node: usize, commit: u64 },
+    // The plan may advance to its next step or expectation.
+    AdvancePlan,
+    // A waiting call checks whether the nodes agree by now.
+    PollConvergence(RunningCall),
+    Start { node: usize },
+    LogoutScan(LogoutTask),
+    // A fault of limited duration ends.
+    EndFault(FaultEnd),
+    Exit { node: usize, incarnation: u64 },
+}
+
+/// The return address of a request: the node that sent it, and the exchange that awaits the reply.
+#[derive(Clone, Copy)]
+pub(super) struct ReplyTo {
+    pub node: usize,
+    pub incarnation: u64,
+    pub exchange: ExchangeId,
+    pub from: usize,
+    /// The index of the request in the recorded history.
+    pub message: Index,
+}
+
+pub(super) struct CoreWorld<'a> {
+    pub run: Run,
+    pub mutant: Option<ActiveMutant>,
+    /// A pending change of the random seed, which makes the run diverge from the original one at a given time.
+    pub reseed: Option<Reseed>,
+    pub at_ms: u64,
+    pub nodes: Vec<CoreNode>,
+    pub agenda: EventQueue<WorldEvent>,
+    pub effects: VecDeque<(usize, u64, Effect)>,
+    pub is_applying: bool,
+    pub observer: Option<&'a mut dyn Check>,
+    pub trace: Trace,
+    pub cut: LinkFaults,
+    /// The clogged links. Their messages wait in `delayed`.
+    pub clogged: LinkFaults,
+    /// The messages that wait on clogged links.
+    pub delayed: Vec<((usize, usize), WorldEvent)>,
+    pub bandwidth: LinkQueues,
+    /// The number of messages that were sent on each link, at the index `from * nodes + to`.
+    pub sent: Vec<u64>,
+    /// Old frames for replays, each with its receiver and its message in the history.
+    pub captured: VecDeque<(usize, Vec<u8>, Index)>,
+    /// Whether the plan has steps that need old frames.
+    pub captures_frames: bool,
+    /// Requests of peers that await a reply.
+    pub open: BTreeMap<CallId, Option<ReplyTo>>,
+    /// Questions that the replicas have not answered yet.
+    pub pending: BTreeMap<CallId, RunningCall>,
+    pub down: BTreeSet<usize>,
+}
+
+impl CoreWorld<'_> {
+    pub(super) fn schedule(&mut self, at_ms: u64, event: WorldEvent) {
+        self.agenda.insert(at_ms, event);
+    }
+
+    /// Runs all events up to this time. Returns false once a check has failed.
+    pub(super) fn run_until(&mut self, end_ms: u64) -> bool {
+        while self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
+            if !self.run_one() {
+                return false;
+            }
+        }
+        self.at_ms = end_ms;
+        true
+    }
+
+    /// Runs all events until the heal. Returns false once a check has failed.
+    pub(super) fn run_fault_phase(&mut self) -> bool {
+        while !self.run.healed {
+            if !self.run_one() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Runs the next event. Returns false if there is none, or if a check has failed.
+    fn run_one(&mut self) -> bool {
+        let Some((at_ms, event)) = self.agenda.pop() else {
+            return false;
+        };
+        self.at_ms = at_ms;
+        if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= at_ms) {
+            self.run.chance = self.run.chance.at(reseed.salt);
+        }
+        self.with_recorder(|recorder| recorder.at(at_ms));
+        self.dispatch(event);
+        if self.run.conditions.is_sample_due(at_ms) {
+            conditions::update(self);
+        }
+        self.run.checks.failure().is_none() && self.run.trouble.is_none()
+    }
+
+    fn dispatch(&mut self, event: WorldEvent) {
+        match event {
+            WorldEvent::Tick { node, incarnation } => self.tick(node, incarnation),
+            WorldEvent::Request { from, to, bytes, name, reply_to, message } => {
+                self.deliver_request(from, to, (bytes, name), reply_to, message);
+            }
+            WorldEvent::Reply { to, outcome, message } => self.deliver_reply(to, outcome, message),
+            WorldEvent::CommitDone { node, commit } => self.finish_commit(node, commit),
+            WorldEvent::AdvancePlan => scheduler::advance(self),
+            WorldEvent::PollConvergence(asking) => self.resume_if_converged(asking),
+            WorldEvent::Start { node } => conditions::around(self, |stage| stage.start(node)),
+            WorldEvent::LogoutScan(task) => self.scan_logouts(task),
+            WorldEvent::EndFault(end) => conditions::around(self, |stage| end(stage)),
+            WorldEvent::Exit { node, incarnation } => {
+                self.exit_process(node, incarnation);
+                conditions::update(self);
+            }
+        }
+    }
+
+    pub(super) fn next_call_id(&mut self) -> CallId {
+        CallId(self.run.next_call_number())
+    }
+
+    pub(super) fn observe(&mut self, node: usize, observation: &Observation<'_>) {
+        self.run.cover(self.at_ms, node, observation, &self.cut);
+        let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
+        self.run.checks.see(moment, observation);
+        if let Some(observer) = &mut self.observer
+            && let Err(what) = observer.see(moment, observation)
+        {
+            self.run.trouble = Some(what.to_string());
+        }
+    }
+
+    fn tick(&mut self, node: usize, incarnation: u64) {
+        let host = &mut self.nodes[node];
+        if host.incarnation != incarnation || host.tick_at != Some(self.at_ms) {
+            return;
+        }
+        host.tick_at = None;
+        let again = if host.ticked_at == self.at_ms { host.ticks + 1 } else { 0 };
+        (host.ticked_at, host.ticks) = (self.at_ms, again);
+        if again > MAX_TICKS_PER_MS {
+            let why = host.replica.as_ref().map(|replica| replica.deadline().1);
+            self.run.trouble = Some(format!(
+                "{} is in a busy loop, requesting immediate wake-ups: {why:?}",
+                self.run.plan.nodes[node]
+            ));
+            return;
+        }
+        self.run.counts.ticks += 1;
+        self.handle(node, Event::Tick);
+    }
+
+    /// Hands an event to a node, and carries out the effects. While the node is paused, the event waits.
+    pub(super) fn handle(&mut self, node: usize, event: Event) {
+        self.handle_with_hash(node, event, None);
+    }
+
+    /// Hands an event to a node, like `handle`. `known` is the hash of the event's frame, if already computed.
+    pub(super) fn handle_with_hash(&mut self, node: usize, event: Event, known: Option<u64>) {
+        let now = self.nodes[node].now(self.at_ms);
+        let host = &mut self.nodes[node];
+        let Some(event) = host.paused.admit(event) else {
+            return;
+        };
+        let Some(replica) = host.replica.as_mut() else {
+            return;
+        };
+        self.run.counts.events += 1;
+        let frame = match &event {
+            Event::Frame { bytes, .. } => Some(known.unwrap_or_else(|| frame_hash(bytes))),
+            _ => None,
+        };
+        let effects = replica.handle(now, event);
+        let (incarnation, began) = (host.incarnation, host.started_at);
+        let from = self.effects.len();
+        self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
+        if let Some(name) = frame
+            && !self.effects.range(from..).any(|(_, _, effect)| is_rejection(effect))
+        {
+            self.observe(node, &Observation::Took { name, wall: now.wall, began });
+        }
+        self.apply_effects();
+        self.wake(node, self.at_ms);
+    }
+
+    /// Puts the next tick of a node on the heap, unless an earlier one is there.
+    pub(super) fn wake(&mut self, node: usize, earliest_ms: u64) {
+        let host = &mut self.nodes[node];
+        let Some(replica) = host.replica.as_ref().filter(|_| !host.paused.is_paused()) else {
+            return;
+        };
+        let due = replica.deadline().0.0.max(earliest_ms);
+        if host.tick_at.is_some_and(|at| at <= due) {
+            return;
+        }
+        host.tick_at = Some(due);
+        let incarnation = host.incarnation;
+        self.schedule(due, WorldEvent::Tick { node, incarnation });
+    }
+
+    /// Carries out effects in order. Effects that follow from them are appended to the queue.
+    pub(super) fn apply_effects(&mut self) {
+        // An effect can call back into this function. Only the outermost call drains the queue, which preserves the
+        // order.
+        if std::mem::replace(&mut self.is_applying, true) {
+            return;
+        }
+        while let Some((node, incarnation, effect)) = self.effects.pop_front() {
+            if self.nodes[node].incarnation == incarnation {
+                self.apply_effect(node, effect);
+            }
+        }
+        self.is_applying = false;
+    }
+
+    fn apply_effect(&mut self, node: usize, effect: Effect) {
+        match effect {
+            Effect::Write { id, batch } => self.write(node, id, batch),
+            Effect::Publish(view) => self.publish(node, view),
+            Effect::Send { exchange, to, endpoint: _, frame } => {
+                if let Some(to) = self.resolve_destination(&to) {
+                    self.send(node, to, exchange, frame);
+                }
+            }
+            Effect::Reply { call, outcome } => self.reply(node, call, outcome),
+            Effect::Answer { call, answer, receipt } => self.answer(node, call, answer, &receipt),
+            Effect::Work { call, work } => {
+                if let Some(failure) = self.run.app_outages.failure(&work, self.at_ms) {
+                    return self.handle(node, Event::Worked { call, outcome: Some(failure) });
+                }
+                if let Work::Tell { app, text, .. } = &work {
+                    self.with_recorder(|recorder| recording::logout_sent(recorder, node, app));
+                    self.observe(node, &Observation::Told { app, token: text });
+                }
+                let outcome = Some(simulated::work(work));
+                self.handle(node, Event::Worked { call, outcome });
+            }
+            Effect::Report { .. } => {} // Nobody asks for one.
+            Effect::Note(fact) => {
+                self.trace.fact(self.at_ms, node, &fact);
+                self.with_recorder(|recorder| recorder.fact(node, &fact));
+                self.observe(node, &Observation::Noted(&fact));
+                if let Fact::Superseded { stops: true, .. } = fact {
+                    let incarnation = self.nodes[node].incarnation;
+                    self.schedule(self.at_ms + 1, WorldEvent::Exit { node, incarnation });
+                }
+            }
+        }
+    }
+
+    fn publish(&mut self, node: usize, view: std::sync::Arc<symbolon_core::state::View>) {
+        let wall = self.nodes[node].now(self.at_ms).wall;
+        let before = self.nodes[node].view.replace(view.clone());
+        let before = before.unwrap_or_else(|| view.clone());
+        self.with_recorder(|recorder| recorder.published(node, &view));
+        let waiting = self.run.open.values_mut().filter(|open| open.node == node);
+        waiting.for_each(|open| open.later.push(view.clone()));
+        self.observe(node, &Observation::Published { before: &before, after: &view, wall });
+    }
+
+    fn write(&mut self, node: usize, id: WriteId, batch: Vec<symbolon_core::replica::Row>) {
+        let secrets = self.nodes[node].source.take_secrets();
+        self.observe(node, &Observation::Secrets(&secrets));
+        self.with_recorder(|recorder| recorder.wrote(node, &batch));
+        let observed = Batch::new(&batch, &self.nodes[node].keys, &self.nodes[node].crypto);
+        self.observe(node, &Observation::Wrote(observed));
+        self.nodes[node].disk.writes.push((id, batch));
+        self.commit(node);
+    }
+}
+
+/// The hash by which checks identify a frame. It covers all bytes and is fast. It is not collision resistant, which
+/// simulated attackers do not exploit.
+pub(in crate::modes) fn frame_hash(frame: &[u8]) -> u64 {
+    FixedState::with_seed(0).hash_one(frame)
+}
+
+/// Whether this effect tells a peer that its frame was refused.
+fn is_rejection(effect: &Effect) -> bool {
+    matches!(effect, Effect::Reply { outcome: Err(_), .. } | Effect::Note(Fact::Rejected { .. }))
+}

@@ -1,0 +1,54 @@
+//! Runs the periodic task with which a node retries back-channel logout. The core's schedule decides what is due.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use symbolon_core::oauth::{LogoutSchedule, NotifyApps};
+
+use super::ReplicaClient;
+use super::event_loop::{CoreWorld, WorldEvent};
+use crate::modes::{CallResult, Nodes};
+use crate::plan::StepAction;
+
+/// The retry task of one incarnation of a node.
+pub(super) struct LogoutTask {
+    node: usize,
+    incarnation: u64,
+    schedule: Arc<Mutex<LogoutSchedule>>,
+}
+
+impl CoreWorld<'_> {
+    /// Starts the task on a node that has just booted, if the plan has an app with a back-channel logout URI.
+    pub(super) fn start_logout_task(&mut self, node: usize) {
+        if self.run.plan.steps().any(|step| matches!(&step.verb, StepAction::CreateClient(create) if create.hears)) {
+            let incarnation = self.nodes[node].incarnation;
+            self.schedule_scan(LogoutTask { node, incarnation, schedule: Arc::default() });
+        }
+    }
+
+    pub(super) fn scan_logouts(&mut self, task: LogoutTask) {
+        let node = task.node;
+        if self.nodes[node].incarnation != task.incarnation {
+            return;
+        }
+        if let Some(view) = self.view(node).filter(|_| self.answers(node)) {
+            let now = self.nodes[node].now(self.at_ms).tick;
+            let due = task.schedule.lock().unwrap_or_else(PoisonError::into_inner).scan(&view, now);
+            for sid in due {
+                let (number, schedule) = (self.run.next_call_number(), task.schedule.clone());
+                let notify = move |replica: ReplicaClient| async move {
+                    if !matches!(replica.request(NotifyApps { sid }).await, Ok(true)) {
+                        schedule.lock().unwrap_or_else(PoisonError::into_inner).note_failure(sid, now);
+                    }
+                    Ok(CallResult::Done)
+                };
+                self.start_call(node, number, Box::new(move |replica| Box::pin(notify(replica))));
+            }
+        }
+        self.schedule_scan(task);
+    }
+
+    fn schedule_scan(&mut self, task: LogoutTask) {
+        let at_ms = self.at_ms + LogoutSchedule::SCAN_INTERVAL.as_millis() as u64;
+        self.schedule(at_ms, WorldEvent::LogoutScan(task));
+    }
+}

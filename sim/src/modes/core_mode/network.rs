@@ -1,0 +1,214 @@
+//! The simulated network. The fault profile determines whether a message is delayed, duplicated, corrupted or lost.
+//! Each message on each link has its own random stream.
+
+use symbolon_core::fault::Reject;
+use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
+use symbolon_core::time::Wall;
+
+use super::event_loop::{CoreWorld, ReplyTo, WorldEvent, frame_hash};
+use crate::checks::Observation;
+use crate::history::{Index, LossReason, MAX_ENTRIES};
+use crate::modes::message_faults::MessageFaults;
+use crate::modes::runner::conditions::transfer_ms;
+
+const LINK_STREAM: u64 = 300;
+/// The number of old frames that are kept for replays.
+const MAX_CAPTURED_FRAMES: usize = 48;
+
+impl CoreWorld<'_> {
+    /// Draws the delay and the faults for a message that is sent now, with `lost` as the loss rate in permille. Also
+    /// returns the cause of the loss, if the message is lost.
+    fn sample_faults(
+        &mut self,
+        from: usize,
+        to: usize,
+        bytes: usize,
+        lost: u64,
+    ) -> (MessageFaults, Option<LossReason>) {
+        let count = &mut self.sent[from * self.nodes.len() + to];
+        *count += 1;
+        let rng = self.run.chance.at(LINK_STREAM).at((from * 1000 + to) as u64).at(*count);
+        let profile = &self.run.plan.weather;
+        let mut faults = MessageFaults::sample(profile, lost, self.run.healed, rng);
+        if !self.run.healed {
+            faults.span_ms += self.bandwidth.wait_ms((from, to), bytes, profile, self.at_ms);
+        }
+        let hosts = &self.run.conditions.hosts;
+        faults.span_ms += transfer_ms(hosts, (from, to), bytes);
+        faults.silent |= hosts[to].is_silent && self.cut.has((from, to));
+        let loss =
+            if self.cut.has((from, to)) { Some(LossReason::Cut) } else { faults.lost.then_some(LossReason::Weather) };
+        (faults, loss)
+    }
+
+    /// The index of the node that a frame for this destination reaches. A clone shares the id of its original, so the
+    /// address decides between the two.
+    pub(super) fn resolve_destination(&self, to: &Destination) -> Option<usize> {
+        let is_target = |node: &super::node::CoreNode| node.keys.node() == to.node;
+        let exact = self.nodes.iter().position(|node| is_target(node) && node.config.address == *to.address);
+        exact.or_else(|| self.nodes.iter().position(is_target))
+    }
+
+    pub(super) fn send(&mut self, from: usize, to: usize, exchange: ExchangeId, mut frame: Vec<u8>) {
+        self.nodes[from].requests_sent += 1;
+        let (message, name) = self.register_send(from, to, &frame);
+        let reply_to = ReplyTo { node: from, incarnation: self.nodes[from].incarnation, exchange, from: to, message };
+        let (faults, loss) = self.sample_faults(from, to, frame.len(), self.run.plan.weather.lost_requests);
+        let at_ms = self.at_ms + faults.span_ms;
+        if let Some(loss) = loss {
+            self.with_recorder(|recorder| recorder.lost(message, loss));
+            if !faults.silent {
+                self.schedule(at_ms, WorldEvent::Reply { to: reply_to, outcome: Err(None), message: MAX_ENTRIES });
+            }
+            return;
+        }
+        if let Some(late_ms) = faults.twice_ms {
+            let late_ms = at_ms + late_ms;
+            let bytes = frame.clone();
+            let message = self.record_duplicate(message, to);
+            self.schedule(
+                late_ms,
+                WorldEvent::Request { from, to, bytes, name: Some(name), reply_to: None, message },
+            );
+        }
+        let corrupted = faults.damage(&mut frame);
+        if corrupted {
+            self.with_recorder(|recorder| recorder.corrupt(message));
+        }
+        let (bytes, name, reply_to) = (frame, (!corrupted).then_some(name), Some(reply_to));
+        self.schedule(at_ms, WorldEvent::Request { from, to, bytes, name, reply_to, message });
+    }
+
+    fn register_send(&mut self, from: usize, to: usize, frame: &[u8]) -> (Index, u64) {
+        let wall = self.nodes[from].now(self.at_ms).wall;
+        self.register_send_at(from, to, frame, wall)
+    }
+
+    /// Records a frame that leaves with this time of sending. Returns its index in the history, and its hash.
+    pub(super) fn register_send_at(&mut self, from: usize, to: usize, frame: &[u8], wall: Wall) -> (Index, u64) {
+        let message = self.record_sent(from, to, frame, None);
+        self.trace.frame(self.at_ms, from, frame);
+        self.observe(from, &Observation::Sent(frame));
+        let name = frame_hash(frame);
+        self.observe(from, &Observation::Requested { name, wall });
+        self.capture(to, frame, message);
+        (message, name)
+    }
+
+    /// Keeps a frame for replays, if the plan has any. It reuses the memory of the oldest one.
+    fn capture(&mut self, to: usize, frame: &[u8], message: Index) {
+        if !self.captures_frames {
+            return;
+        }
+        let oldest = if self.captured.len() == MAX_CAPTURED_FRAMES { self.captured.pop_front() } else { None };
+        if !self.run.healed {
+            let mut bytes = oldest.map(|(_, bytes, _)| bytes).unwrap_or_default();
+            bytes.clear();
+            bytes.extend_from_slice(frame);
+            self.captured.push_back((to, bytes, message));
+        }
+    }
+
+    pub(super) fn deliver_request(
+        &mut self,
+        from: usize,
+        to: usize,
+        (bytes, name): (Vec<u8>, Option<u64>),
+        reply_to: Option<ReplyTo>,
+        message: Index,
+    ) {
+        if self.clogged.has((from, to)) {
+            return self.delayed.push(((from, to), WorldEvent::Request { from, to, bytes, name, reply_to, message }));
+        }
+        let down = self.nodes[to].replica.is_none();
+        if down || self.cut.has((from, to)) {
+            self.with_recorder(|recorder| {
+                recorder.lost(message, if down { LossReason::Down } else { LossReason::Cut })
+            });
+            if let Some(reply_to) = reply_to.filter(|_| !self.run.conditions.hosts[to].is_silent) {
+                self.schedule(
+                    self.at_ms + 1,
+                    WorldEvent::Reply { to: reply_to, outcome: Err(None), message: MAX_ENTRIES },
+                );
+            }
+            return;
+        }
+        self.run.counts.delivered += 1;
+        self.with_recorder(|recorder| recorder.arrived(message));
+        let call = self.next_call_id();
+        self.open.insert(call, reply_to);
+        self.handle_with_hash(to, Event::Frame { call, bytes }, name);
+    }
+
+    pub(super) fn reply(&mut self, node: usize, call: CallId, outcome: Result<Vec<u8>, Reject>) {
+        if let Ok(frame) = &outcome {
+            self.trace.frame(self.at_ms, node, frame);
+            self.observe(node, &Observation::Sent(frame));
+        }
+        let Some(Some(to)) = self.open.remove(&call) else {
+            return;
+        };
+        let message = match &outcome {
+            Ok(frame) => self.record_sent(node, to.node, frame, Some(to.message)),
+            Err(_) => MAX_ENTRIES,
+        };
+        let bytes = outcome.as_ref().map_or(0, Vec::len);
+        let (faults, loss) = self.sample_faults(node, to.node, bytes, self.run.plan.weather.lost_replies);
+        let at_ms = self.at_ms + faults.span_ms;
+        if let Some(loss) = loss {
+            self.with_recorder(|recorder| recorder.lost(message, loss));
+        }
+        let outcome = match outcome {
+            _ if loss.is_some() && faults.silent => return,
+            _ if loss.is_some() => Err(None),
+            Ok(mut frame) => {
+                if faults.damage(&mut frame) {
+                    self.with_recorder(|recorder| recorder.corrupt(message));
+                }
+                Ok(frame)
+            }
+            Err(reject) => Err(Some(reject)),
+        };
+        self.schedule(at_ms, WorldEvent::Reply { to, outcome, message });
+    }
+
+    pub(super) fn deliver_reply(&mut self, to: ReplyTo, outcome: Result<Vec<u8>, Option<Reject>>, message: Index) {
+        if self.nodes[to.node].incarnation != to.incarnation {
+            return self.with_recorder(|recorder| recorder.lost(message, LossReason::Down));
+        }
+        if self.clogged.has((to.from, to.node)) {
+            return self.delayed.push(((to.from, to.node), WorldEvent::Reply { to, outcome, message }));
+        }
+        let exchange = to.exchange;
+        let lost = self.cut.has((to.from, to.node));
+        match &outcome {
+            Ok(_) if lost => self.with_recorder(|recorder| recorder.lost(message, LossReason::Cut)),
+            Ok(_) => self.with_recorder(|recorder| recorder.arrived(message)),
+            Err(_) => {}
+        }
+        match outcome {
+            Ok(bytes) if !lost => {
+                self.run.counts.delivered += 1;
+                self.handle(to.node, Event::Returned { exchange, bytes });
+            }
+            Ok(_) | Err(None) => {
+                self.handle(to.node, Event::Failed { exchange, status: None, reason: None });
+            }
+            Err(Some(reject)) => {
+                let (status, reason) = (Some(reject.status()), Some(reject));
+                self.handle(to.node, Event::Failed { exchange, status, reason });
+            }
+        }
+    }
+
+    /// Releases, in order, the messages that waited on links which are no longer clogged.
+    pub(super) fn release_delayed(&mut self) {
+        for (link, event) in std::mem::take(&mut self.delayed) {
+            if self.clogged.has(link) {
+                self.delayed.push((link, event));
+            } else {
+                self.schedule(self.at_ms + 1, event);
+            }
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! Sends a plan's calls to bare replicas, using the same core requests as a node's endpoints. A call is a future that
+//! makes one request at a time. Each is answered from the published view if possible, and otherwise by the replica.
+//! Responses are checked elsewhere.
+
+use std::cell::RefCell;
+use std::error::Error;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use anyhow::Result;
+use symbolon_core::replica::{CallId, Event};
+use symbolon_core::request::{
+    self, Actor, AnyAnswer, AnyQuestion, Outcome, Question, Receipt, Unavailable, WorkResults, downcast_answer,
+};
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+use symbolon_engine::faults::isolate;
+
+use super::event_loop::{CoreWorld, WorldEvent};
+use crate::checks::Observation;
+use crate::modes::calls::CoreCall;
+use crate::modes::runner::{phases, responses};
+use crate::modes::{CallResult, Nodes};
+use crate::plan::RECONNECT_MS;
+
+/// How often a waiting call checks whether the nodes agree.
+const POLL_MS: u64 = 20;
+
+/// The handle through which one call sends requests to a replica.
+#[derive(Clone)]
+pub struct ReplicaClient(Rc<RefCell<CallMailbox>>);
+
+/// The state shared between a call and the event loop.
+#[derive(Default)]
+struct CallMailbox {
+    question: Option<Box<dyn AnyQuestion>>,
+    answer: Option<Result<AnyAnswer, Unavailable>>,
+    /// Questions for whose answers the call does not wait.
+    background: Vec<Box<dyn AnyQuestion>>,
+    /// Questions for the next node, for whose answers the call does not wait.
+    at_peer: Vec<Box<dyn AnyQuestion>>,
+    awaits_agreement: bool,
+    wants_isolation: bool,
+    /// The view that the node publishes, and its clock.
+    view: Option<Arc<View>>,
+    now: Option<Now>,
+    has_peer: bool,
+    node: usize,
+}
+
+/// A call that is under way.
+pub(super) struct RunningCall {
+    pub node: usize,
+    number: u64,
+    asker: ReplicaClient,
+    /// The number of the cut by which this call isolates its node.
+    cut: Option<u64>,
+    call: Pin<Box<dyn Future<Output = Result<CallResult>>>>,
+}
+
+impl ReplicaClient {
+    /// Asks a question that can be refused, and waits for the answer.
+    pub async fn ask<T, E>(&self, question: impl Question<Answer = Result<T, E>>) -> Result<T>
+    where
+        E: Error + Send + Sync + 'static,
+    {
+        Ok(self.request(question).await??)
+    }
+
+    /// Asks any question, and waits for the answer.
+    pub async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+        Ok(downcast_answer::<Q>(self.request_any(Box::new(question)).await?))
+    }
+
+    /// Asks a question, and does not wait.
+    pub fn spawn_request(&self, question: impl Question) {
+        self.0.borrow_mut().background.push(Box::new(question));
+    }
+
+    pub(crate) fn node(&self) -> usize {
+        self.0.borrow().node
+    }
+
+    pub fn has_peer(&self) -> bool {
+        self.0.borrow().has_peer
+    }
+
+    /// Asks another node a question, in the same instant as the next question to this node, and does not wait.
+    pub fn spawn_at_peer(&self, question: impl Question) {
+        self.0.borrow_mut().at_peer.push(Box::new(question));
+    }
+
+    /// Cuts all links of this node.
+    pub fn isolate(&self) {
+        self.0.borrow_mut().wants_isolation = true;
+    }
+
+    /// Restores this node's links and waits for convergence.
+    pub async fn rejoin(&self) {
+        self.0.borrow_mut().wants_isolation = false;
+        self.await_agreement().await;
+    }
+
+    /// Waits until all nodes have converged and are serving.
+    pub async fn await_agreement(&self) {
+        self.0.borrow_mut().awaits_agreement = true;
+        poll_fn(|_| if self.0.borrow().awaits_agreement { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
+    async fn request_any(&self, question: Box<dyn AnyQuestion>) -> Result<AnyAnswer, Unavailable> {
+        self.0.borrow_mut().question = Some(question);
+        poll_fn(|_| self.0.borrow_mut().answer.take().map_or(Poll::Pending, Poll::Ready)).await
+    }
+
+    /// The view that the node publishes now, while it runs.
+    pub fn view(&self) -> Option<Arc<View>> {
+        self.0.borrow().view.clone()
+    }
+
+    /// The time by the clock of the node.
+    pub fn now(&self) -> Now {
+        self.0.borrow().now.expect("the world sets the time before it polls a call")
+    }
+}
+
+impl CoreWorld<'_> {
+    pub(super) fn start_call(&mut self, node: usize, number: u64, questions: CoreCall) {
+        let client = ReplicaClient(Rc::new(RefCell::new(CallMailbox { node, ..CallMailbox::default() })));
+        let call = questions(client.clone());
+        self.poll_call(RunningCall { node, number, asker: client, cut: None, call });
+    }
+
+    /// Asks one question, whose answer does not matter.
+    pub(super) fn spawn_request(&mut self, node: usize, number: u64, question: Box<dyn AnyQuestion>) {
+        let ask =
+            |client: ReplicaClient| async move { Ok(client.request_any(question).await.map(|_| CallResult::Done)?) };
+        self.start_call(node, number, Box::new(move |client| Box::pin(ask(client))));
+    }
+
+    /// Polls a call until it has its result, waits for the nodes to agree, or has a question for the replica.
+    fn poll_call(&mut self, mut pending: RunningCall) {
+        loop {
+            let (node, host) = (pending.node, &self.nodes[pending.node]);
+            let now = host.now(self.at_ms);
+            let mut mailbox = pending.asker.0.borrow_mut();
+            (mailbox.view, mailbox.now, mailbox.has_peer) = (self.view(node), Some(now), self.nodes.len() > 1);
+            drop(mailbox);
+            // No waker is needed: the event loop polls again when the response arrives or the nodes converge.
+            let result = pending.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+            let has_rejoined = self.update_isolation(&mut pending);
+            let background = std::mem::take(&mut pending.asker.0.borrow_mut().background);
+            let at_peer = std::mem::take(&mut pending.asker.0.borrow_mut().at_peer);
+            for (to, questions) in [(node, background), ((node + 1) % self.nodes.len(), at_peer)] {
+                for question in questions {
+                    let number = self.run.next_call_number();
+                    self.spawn_request(to, number, question);
+                }
+            }
+            if let Poll::Ready(result) = result {
+                return responses::handle_result(self, pending.number, result.map_err(|error| error.to_string()));
+            }
+            if pending.asker.0.borrow().awaits_agreement {
+                let after_ms = if has_rejoined { RECONNECT_MS } else { POLL_MS };
+                return self.schedule(self.at_ms + after_ms, WorldEvent::PollConvergence(pending));
+            }
+            let question = pending.asker.0.borrow_mut().question.take().expect("a call waits for answers alone");
+            let host = &self.nodes[node];
+            let known = &WorkResults::default();
+            let decided = host
+                .view
+                .as_ref()
+                .map(|state| question.decide_any(&request::Context { state, known, now, crypto: &host.crypto }));
+            if let Some(Outcome::Done { answer, changes }) = decided
+                && changes.is_empty()
+            {
+                pending.asker.0.borrow_mut().answer = Some(Ok(answer));
+                continue;
+            }
+            let call = CallId(pending.number);
+            self.pending.insert(call, pending);
+            self.observe(node, &Observation::Asked(call));
+            return self.handle(node, Event::Ask { call, actor: Actor::Operator, question, concern: None });
+        }
+    }
+
+    /// Cuts or restores a node's links, as its call requests. Returns true if they were just restored.
+    fn update_isolation(&mut self, pending: &mut RunningCall) -> bool {
+        if pending.asker.0.borrow().wants_isolation == pending.cut.is_some() {
+            return false;
+        }
+        let links = isolate(pending.node, self.nodes.len());
+        match pending.cut.take() {
+            Some(cut) => self.mend(&links, cut),
+            None => pending.cut = Some(self.sever(&links)),
+        }
+        pending.cut.is_none()
+    }
+
+    /// Resumes a call if the nodes have converged, and otherwise schedules another check.
+    pub(super) fn resume_if_converged(&mut self, pending: RunningCall) {
+        let mut views = self.nodes.iter().filter_map(|node| node.view.as_ref());
+        if phases::has_converged(self) && views.all(|view| view.is_caught_up) {
+            pending.asker.0.borrow_mut().awaits_agreement = false;
+            self.poll_call(pending);
+        } else if self.run.open.contains_key(&pending.number) {
+            self.schedule(self.at_ms + POLL_MS, WorldEvent::PollConvergence(pending));
+        }
+    }
+
+    pub(super) fn answer(
+        &mut self,
+        node: usize,
+        call: CallId,
+        answer: Result<AnyAnswer, Unavailable>,
+        receipt: &Receipt,
+    ) {
+        if let Some(view) = self.nodes[node].view.clone() {
+            self.observe(node, &Observation::Answered { call, changed: receipt.changed, view: &view });
+        }
+        if let Some(pending) = self.pending.remove(&call) {
+            pending.asker.0.borrow_mut().answer = Some(answer);
+            self.poll_call(pending);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Runs a plan from start to verdict in core mode. The result is a pure function of the plan.
+
+use symbolon_engine::{Reseed, RunMode};
+
+use super::event_loop::CoreWorld;
+use super::node::CoreNode;
+use super::trace::Trace;
+use crate::checks::Check;
+use crate::model::LogicalOutcome;
+use crate::modes::Step;
+use crate::modes::mutant::ActiveMutant;
+use crate::modes::runner::Run;
+use crate::modes::runner::phases::{self, Verdict};
+use crate::modes::simulated;
+use crate::plan::{Plan, StepAction};
+
+pub fn run(plan: &Plan) -> Verdict {
+    run_with_mutant(plan, None)
+}
+
+pub fn run_with_mutant(plan: &Plan, mutant: Option<ActiveMutant>) -> Verdict {
+    play(plan, mutant, RunMode::Plain).0
+}
+
+/// Runs a plan, and keeps its history.
+pub fn run_with_history(plan: &Plan) -> Verdict {
+    play(plan, None, RunMode::WithHistory).0
+}
+
+/// Runs a plan with an optional mutant. Also returns the trace's steps, if they are recorded.
+pub fn play(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> (Verdict, Vec<Step>) {
+    let mut world = CoreWorld::new(plan, mutant, run_mode);
+    let verdict = finish(&mut world);
+    (verdict, world.trace.finish().1)
+}
+
+/// Runs a plan, perhaps reseeded, and records its history and details.
+pub fn inspect(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>) -> Verdict {
+    let mut world = CoreWorld::new(plan, mutant, reseed.map_or(RunMode::Plain, RunMode::Reseeded));
+    world.start_recording();
+    world.with_recorder(|recorder| recorder.record_details());
+    finish(&mut world)
+}
+
+/// Runs a plan, and also passes all observations to this additional check.
+pub fn watch(plan: &Plan, observer: &mut dyn Check) -> Verdict {
+    let mut world = CoreWorld::new(plan, None, RunMode::Plain);
+    world.observer = Some(observer);
+    finish(&mut world)
+}
+
+/// Runs a plan with an additional check and an optional mutant.
+pub fn run_with_check(
+    plan: &Plan,
+    mutant: Option<ActiveMutant>,
+    name: &'static str,
+    check: Box<dyn Check>,
+) -> Verdict {
+    let mut world = CoreWorld::new(plan, mutant, RunMode::Plain);
+    world.run.checks.add(name, check);
+    finish(&mut world)
+}
+
+/// Runs a plan, and describes its result in the names of the plan.
+pub fn run_with_outcome(plan: &Plan) -> (Verdict, LogicalOutcome) {
+    let mut world = CoreWorld::new(plan, None, RunMode::Plain);
+    let verdict = finish(&mut world);
+    (verdict, phases::logical_outcome(&world))
+}
+
+fn finish(world: &mut CoreWorld<'_>) -> Verdict {
+    let mutant = world.mutant;
+    let ended = phases::play(world, mutant);
+    let trace = world.trace.current_hash();
+    phases::verdict(&mut world.run, ended, trace)
+}
+
+impl<'a> CoreWorld<'a> {
+    fn new(plan: &'a Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> CoreWorld<'a> {
+        let mut nodes: Vec<CoreNode> = (0..plan.nodes.len()).map(|index| CoreNode::new(plan, index)).collect();
+        let mut run = Run::new(plan);
+        let crypto = nodes[0].crypto.clone();
+        let configs = nodes.iter_mut().map(|node| (node.keys.node(), &mut node.config));
+        simulated::install_cluster_key(plan, &crypto, configs, &mut run.names);
+        let mut world = CoreWorld {
+            run,
+            mutant,
+            reseed: if let RunMode::Reseeded(reseed) = run_mode { Some(reseed) } else { None },
+            at_ms: 0,
+            nodes,
+            agenda: Default::default(),
+            effects: Default::default(),
+            is_applying: false,
+            observer: None,
+            trace: Trace::new(run_mode == RunMode::Stepwise),
+            cut: Default::default(),
+            clogged: Default::default(),
+            delayed: Default::default(),
+            bandwidth: Default::default(),
+            sent: vec![0; plan.nodes.len() * plan.nodes.len()],
+            captured: Default::default(),
+            captures_frames: plan
+                .steps()
+                .any(|step| matches!(step.verb, StepAction::Replay(_) | StepAction::Forge(_))),
+            open: Default::default(),
+            pending: Default::default(),
+            down: Default::default(),
+        };
+        if run_mode == RunMode::WithHistory {
+            world.start_recording();
+        }
+        world
+    }
+}

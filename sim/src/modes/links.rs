@@ -1,0 +1,25 @@
+//! The time that links between nodes need to carry large messages. Their faults are in [`symbolon_engine::faults`].
+
+use std::collections::BTreeMap;
+
+use crate::plan::FaultProfile;
+
+/// A list of directed links, each as the indices of its sender and its receiver.
+pub type Links = Vec<(usize, usize)>;
+
+/// Links of limited bandwidth, each with the time until which it is busy.
+#[derive(Default)]
+pub struct LinkQueues(BTreeMap<(usize, usize), u64>);
+
+impl LinkQueues {
+    /// Queues a message and returns the time until it is transmitted, including the wait for earlier messages.
+    /// Returns 0 if the fault profile has no bandwidth limit.
+    pub fn wait_ms(&mut self, link: (usize, usize), bytes: usize, profile: &FaultProfile, at_ms: u64) -> u64 {
+        if profile.bandwidth == 0 {
+            return 0;
+        }
+        let busy = self.0.entry(link).or_default();
+        *busy = (*busy).max(at_ms) + (bytes as u64 * 1000).div_ceil(profile.bandwidth * 1024);
+        *busy - at_ms
+    }
+}

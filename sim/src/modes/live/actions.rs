@@ -1,0 +1,294 @@
+//! Applies plan actions to real nodes: process signals, database damage, link faults and forged frames. An action
+//! only queues jobs, which then run in order.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, anyhow, bail};
+
+use super::context::LiveContext;
+use super::disk;
+use super::network::Faults;
+use super::node::{ClockTrust, READY_WITHIN};
+use crate::modes::nodes::{FaultEnd, Nodes};
+use crate::plan::{KeyedRng, Plan, Span, StepAction};
+
+const RNG_STREAM: u64 = 600;
+
+/// A queued action on the live nodes. It returns its result in words.
+type Job = Box<dyn FnOnce(Arc<LiveContext>) -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send>;
+
+/// The handle through which one step, or the end of a fault, acts on the nodes of the run.
+struct JobQueue {
+    stage: Arc<LiveContext>,
+    jobs: Vec<Job>,
+    /// True if the jobs end a fault. Such jobs normally start a node without waiting until it is ready.
+    ends_fault: bool,
+}
+
+impl LiveContext {
+    /// Applies an action to a node and returns a summary of the result.
+    pub(super) async fn act(self: &Arc<Self>, action: &StepAction, index: usize) -> Result<String> {
+        let mut queue = JobQueue { stage: self.clone(), jobs: Vec::new(), ends_fault: false };
+        action.describe().action().act(&mut queue, index);
+        self.clone().run_jobs(queue.jobs).await
+    }
+
+    async fn run_jobs(self: Arc<Self>, jobs: Vec<Job>) -> Result<String> {
+        let mut summary = Vec::new();
+        for job in jobs {
+            summary.push(job(self.clone()).await?);
+        }
+        summary.retain(|summary| !summary.is_empty());
+        Ok(summary.join(", "))
+    }
+
+    /// Ends a fault. If a node does not come up, that is noticed at the heal at the latest.
+    async fn end_fault(self: Arc<Self>, end: FaultEnd) {
+        let mut queue = JobQueue { stage: self.clone(), jobs: Vec::new(), ends_fault: true };
+        end(&mut queue);
+        let _ = self.run_jobs(queue.jobs).await;
+    }
+
+    /// Kills the node's process if it runs, ends the faults of its disk, and then applies `change` to its database
+    /// file.
+    async fn change_disk(
+        &self,
+        index: usize,
+        change: impl FnOnce(&std::path::Path) -> Result<()> + Send,
+    ) -> Result<()> {
+        if self.node(index).is_up() {
+            self.node(index).kill().await?;
+        }
+        self.heal_disk(index).await?;
+        self.node(index).while_down(change).await?;
+        self.state().replaced.insert(index);
+        Ok(())
+    }
+
+    /// Starts a node that is down. If its disk is full, this first frees the disk and kills any remaining process, as a
+    /// supervisor would.
+    async fn restart(&self, index: usize) -> Result<()> {
+        let node = self.node(index);
+        let is_full = self.state().full.contains(&index);
+        if is_full {
+            self.heal_disk(index).await?;
+            if node.is_up() {
+                node.kill().await?;
+            }
+        }
+        if !self.start(index, ClockTrust::Judged, READY_WITHIN).await? {
+            bail!("the node is running; kill or stop it first");
+        }
+        Ok(())
+    }
+}
+
+impl JobQueue {
+    /// Queues a job, which runs when all earlier jobs are done.
+    fn enqueue<F>(&mut self, job: impl FnOnce(Arc<LiveContext>) -> F + Send + 'static)
+    where
+        F: Future<Output = Result<String>> + Send + 'static,
+    {
+        self.jobs.push(Box::new(|stage| Box::pin(job(stage))));
+    }
+
+    fn change_links(&self, change: impl FnOnce(&mut Faults)) {
+        if let Some(network) = self.stage.network() {
+            network.change(change);
+        }
+    }
+
+    /// Sends bytes to the gossip endpoint of a node.
+    fn send(&mut self, to: usize, frame: Option<Vec<u8>>, must_fail: bool) {
+        self.enqueue(move |stage| async move {
+            let frame = frame.filter(|frame| !frame.is_empty()).context("no frame has been captured yet")?;
+            let status = stage.node(to).api.frame(Vec::new(), frame).await?.status;
+            if must_fail && status.is_success() {
+                bail!("a forged frame was accepted with status {status}");
+            }
+            Ok(status.to_string())
+        });
+    }
+}
+
+impl Nodes for JobQueue {
+    fn plan(&self) -> &Plan {
+        &self.stage.plan
+    }
+
+    fn schedule(&mut self, after: Span, end: FaultEnd) {
+        self.enqueue(move |stage| async move {
+            stage.spawn(move |stage| async move {
+                tokio::time::sleep(after.0).await;
+                stage.end_fault(end).await;
+            });
+            Ok(String::new())
+        });
+    }
+
+    fn refuse(&mut self, why: &str) {
+        let why = why.to_owned();
+        self.enqueue(|_| async move { Err(anyhow!(why)) });
+    }
+
+    fn chance(&self, node: usize) -> KeyedRng {
+        KeyedRng::of(self.stage.plan.seed, RNG_STREAM).at(node as u64).at(self.incarnation(node))
+    }
+
+    fn runs(&self, node: usize) -> bool {
+        self.stage.node(node).is_up()
+    }
+
+    /// Always true: if a real node does not answer, the request to it fails anyway.
+    fn answers(&self, _node: usize) -> bool {
+        true
+    }
+
+    fn incarnation(&self, node: usize) -> u64 {
+        self.stage.node(node).start_count()
+    }
+
+    fn kill(&mut self, node: usize) {
+        self.enqueue(move |stage| async move { stage.node(node).kill().await.map(|()| "SIGKILL".into()) });
+    }
+
+    fn stop(&mut self, node: usize) {
+        self.enqueue(move |stage| async move { stage.node(node).stop().await.map(|()| "ended".into()) });
+    }
+
+    fn start(&mut self, node: usize) {
+        let ends_fault = self.ends_fault;
+        self.enqueue(move |stage| async move {
+            match ends_fault && !stage.state().full.contains(&node) {
+                true => stage.start_in_background(node),
+                false => stage.restart(node).await?,
+            }
+            Ok("ready".into())
+        });
+    }
+
+    fn pause(&mut self, node: usize) -> bool {
+        self.enqueue(move |stage| async move { stage.node(node).pause().await.map(|()| "SIGSTOP".into()) });
+        true
+    }
+
+    fn resume(&mut self, node: usize) {
+        self.enqueue(move |stage| async move { stage.node(node).resume().await.map(|()| "SIGCONT".into()) });
+    }
+
+    fn back_up(&mut self, node: usize, name: &str) {
+        let (database, copy) = (self.stage.node(node).database(), self.stage.backup_path(node, name));
+        self.enqueue(|_| async move {
+            let bytes = tokio::task::spawn_blocking(move || {
+                disk::back_up(&database, &copy)?;
+                anyhow::Ok(std::fs::metadata(&copy)?.len())
+            });
+            Ok(format!("{} KiB", bytes.await?? / 1024))
+        });
+    }
+
+    fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool {
+        let copy = copy.map(|name| self.stage.backup_path(node, name));
+        if copy.as_ref().is_some_and(|copy| !copy.exists()) {
+            return false;
+        }
+        self.enqueue(move |stage| async move {
+            let summary = if copy.is_some() { "older database restored" } else { "identity kept" };
+            let change = |database: &std::path::Path| match copy {
+                Some(copy) => disk::restore(database, &copy),
+                None => disk::wipe(database),
+            };
+            stage.change_disk(node, change).await.map(|()| summary.into())
+        });
+        true
+    }
+
+    fn tear_disk(&mut self, node: usize) {
+        let rng = self.chance(node);
+        self.enqueue(move |stage| async move {
+            stage.change_disk(node, |database| disk::tear(database, rng)).await?;
+            Ok("one row truncated".into())
+        });
+    }
+
+    fn slow_disk(&mut self, node: usize, by: Span) {
+        let rng = self.chance(node);
+        self.enqueue(move |stage| async move {
+            let former = stage.state().slow.remove(&node);
+            if let Some(former) = former {
+                former.end().await;
+            }
+            if by == Span::default() {
+                return Ok(String::new());
+            }
+            let slowdown = disk::slow(stage.node(node).database(), by.0, rng);
+            stage.state().slow.insert(node, slowdown);
+            Ok("another connection repeatedly locks the database".into())
+        });
+    }
+
+    /// Makes the node's disk full, so that every commit fails. The disk has room again when the node is restarted.
+    fn fail_disk(&mut self, node: usize, _fails: bool) {
+        self.enqueue(move |stage| async move {
+            disk::fill(&stage.node(node).database())?;
+            stage.state().full.insert(node);
+            Ok("all inserts fail".into())
+        });
+    }
+
+    /// Restarts the node with `--accept-clock`.
+    fn accept_clock(&mut self, node: usize) {
+        self.enqueue(move |stage| async move {
+            if stage.node(node).is_up() {
+                stage.node(node).stop().await?;
+            }
+            stage.start(node, ClockTrust::Accepted, READY_WITHIN).await?;
+            Ok("started with --accept-clock".into())
+        });
+    }
+
+    fn sever(&mut self, links: &[(usize, usize)]) -> u64 {
+        self.change_links(|faults| faults.cut.add(links));
+        0
+    }
+
+    fn mend(&mut self, links: &[(usize, usize)], _cut: u64) {
+        self.change_links(|faults| faults.cut.remove(links));
+    }
+
+    fn clog(&mut self, links: &[(usize, usize)]) {
+        self.change_links(|faults| faults.clogged.add(links));
+    }
+
+    fn unclog(&mut self, links: &[(usize, usize)]) {
+        self.change_links(|faults| faults.clogged.remove(links));
+    }
+
+    fn mend_all(&mut self) {
+        self.change_links(|faults| *faults = Faults::default());
+    }
+
+    fn heard(&self, back: u64) -> Option<Vec<u8>> {
+        self.stage.network()?.old_frame(back)
+    }
+
+    fn replay(&mut self, to: usize, back: u64) {
+        let frame = self.heard(back);
+        self.send(to, frame, false);
+    }
+
+    fn throw(&mut self, to: usize, bytes: Vec<u8>) {
+        self.send(to, Some(bytes), true);
+    }
+
+    fn pin_peers(&mut self, node: usize) {
+        self.enqueue(move |stage| async move {
+            let admin = stage.operator(node)?;
+            for other in (0..stage.plan.nodes.len()).filter(|other| *other != node && stage.plan.invites(*other)) {
+                stage.cluster.pin(node, &admin, other).await?;
+            }
+            Ok("ML-KEM-768 and P-256 keys pinned for each pair".into())
+        });
+    }
+}

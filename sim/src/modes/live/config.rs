@@ -1,0 +1,132 @@
+//! Writes the configuration and users file of a live node, in the documented format.
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use anyhow::{Result, anyhow, bail};
+use argon2::password_hash::PasswordHasher;
+use toml::{Table, Value};
+
+use super::certificates::Certificates;
+use super::cluster::{Layout, NodeConfigError};
+use crate::modes::ADMINS;
+use crate::plan::Span;
+
+/// The name of the administrator who exists in every live run.
+pub const USER: &str = "alice";
+pub const PASSWORD: &str = "alice123";
+/// The simulator's own administrator, which lets plans revoke all of alice's sessions.
+pub(super) const OPERATOR: &str = "operator";
+
+/// The directory, ports and issuer URL that go into the configuration of one node.
+pub(super) struct NodeLocation<'a> {
+    /// The directory of the run. The files of the node are below it, in a directory with the name of the node.
+    pub dir: &'a Path,
+    pub name: &'a str,
+    pub port: u16,
+    /// The port at which peers reach the node: its own port, or that of the proxy in front of it.
+    pub advertised_port: u16,
+    pub issuer: &'a str,
+}
+
+/// The configuration as TOML. Without certificates, the node speaks plain HTTP.
+pub(super) fn node(
+    location: &NodeLocation<'_>,
+    layout: &Layout,
+    certificates: Option<&Certificates>,
+) -> Result<String> {
+    let (Layout { gossip, tokens, .. }, home) = (layout, location.dir.join(location.name));
+    let scheme = if certificates.is_some() { "https" } else { "http" };
+    let ca = certificates.map(|files| path(&files.ca_file));
+    let tls = certificates.map(|files| [("cert", path(&files.cert_file)), ("key", path(&files.key_file))]);
+    let sections = [
+        ("cluster", section([("name", "demo".into()), ("issuer", location.issuer.into())])),
+        (
+            "node",
+            section([
+                ("name", location.name.into()),
+                ("data_dir", path(&home.join("data"))),
+                ("identity_file", path(&home.join("identity.key"))),
+            ]),
+        ),
+        (
+            "http",
+            section([
+                ("listen", format!("127.0.0.1:{}", location.port).into()),
+                ("address", format!("{scheme}://127.0.0.1:{}", location.advertised_port).into()),
+                ("plain", certificates.is_none().into()),
+            ]),
+        ),
+        ("tls", section(tls.into_iter().flatten())),
+        (
+            "gossip",
+            optional_section([
+                ("ca", ca),
+                ("interval_ms", gossip.interval.map(ms)),
+                ("heartbeat_ms", gossip.heartbeat.map(ms)),
+                ("fanout", gossip.fanout.map(|fanout| Value::Integer(fanout as i64))),
+                ("round_timeout_ms", gossip.round_timeout.map(ms)),
+                ("max_clock_drift_ms", gossip.max_clock_drift.map(ms)),
+                ("remove_horizon_s", seconds("gossip.remove-horizon", gossip.remove_horizon)?),
+            ]),
+        ),
+        (
+            "tokens",
+            optional_section([
+                ("access_ttl_s", seconds("tokens.access-ttl", tokens.access_ttl)?),
+                ("key_lifetime_s", seconds("tokens.key-lifetime", tokens.key_lifetime)?),
+                ("jwks_max_age_s", seconds("tokens.jwks-max-age", tokens.jwks_max_age)?),
+                ("codes", Some(Value::try_from(tokens.codes)?)),
+            ]),
+        ),
+        ("users", section([("file", path(&location.dir.join("users.toml"))), ("admin_group", ADMINS.into())])),
+    ];
+    let sections = sections.into_iter().filter(|(_, section)| !section.is_empty());
+    Ok(toml::to_string(&sections.map(|(name, section)| (name.to_owned(), section.into())).collect::<Table>())?)
+}
+
+fn section(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Table {
+    fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// Builds a TOML section from the settings that have a value. The others are left out, and keep their defaults.
+fn optional_section(fields: impl IntoIterator<Item = (&'static str, Option<Value>)>) -> Table {
+    section(fields.into_iter().filter_map(|(name, value)| Some((name, value?))))
+}
+
+fn path(path: &Path) -> Value {
+    path.to_string_lossy().into_owned().into()
+}
+
+fn ms(span: Span) -> Value {
+    Value::Integer(span.ms() as i64)
+}
+
+/// A setting in whole seconds, because a node's configuration takes no fractions of them.
+fn seconds(key: &str, span: Option<Span>) -> Result<Option<Value>> {
+    match span {
+        Some(span) if span.ms() % 1000 != 0 => {
+            bail!(NodeConfigError(format!("{key} = \"{span}\": live mode requires whole seconds for this option")))
+        }
+        span => Ok(span.map(|span| Value::Integer(span.0.as_secs() as i64))),
+    }
+}
+
+/// The users file: alice and the operator, both administrators with one password.
+pub(super) fn users() -> Result<String> {
+    let mut salt = [0; 16];
+    aws_lc_rs::rand::fill(&mut salt).map_err(|_| anyhow!("cannot read from the system's random number generator"))?;
+    let hash = argon2::Argon2::default()
+        .hash_password_with_salt(PASSWORD.as_bytes(), &salt)
+        .map_err(|error| anyhow!("cannot hash the password: {error}"))?;
+    let user = |name| format!("[[user]]\nname = \"{name}\"\npassword_hash = \"{hash}\"\ngroups = [\"{ADMINS}\"]\n");
+    Ok([USER, OPERATOR].map(user).concat())
+}
+
+/// Writes a file that only its owner may read.
+pub(super) fn write_private(path: &Path, text: &str) -> Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    Ok(file.write_all(text.as_bytes())?)
+}

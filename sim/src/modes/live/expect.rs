@@ -1,0 +1,142 @@
+//! Checks the expectations of a plan on real nodes, by polling until they hold or time out. It changes nothing.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+
+use super::api::StatusError;
+use super::context::LiveContext;
+use crate::plan::{Expect, NodeSelector, Presence, SessionLiveness, Span, TokenActivity, TokenExpectation};
+
+/// The pause between two polls of an expectation that does not hold yet.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// The result of asking one node once: the error says what is not as expected.
+type PollResult = Result<(), String>;
+
+/// The expectation that these nodes hold the same state.
+pub(super) fn agreement(on: NodeSelector, within: Span) -> Expect {
+    Expect { within: Some(within), on, converged: Some(true), ..Expect::default() }
+}
+
+impl LiveContext {
+    /// Waits until the expectation holds on every node. Returns how long that took, in words.
+    pub(super) async fn expect(&self, expect: &Expect) -> Result<String> {
+        let begin = Instant::now();
+        let within = expect.within.map_or(Duration::ZERO, |span| span.0);
+        let nodes = self.resolve(&expect.on)?;
+        let mut met_after: Vec<Option<Duration>> = vec![None; nodes.len()];
+        loop {
+            let mut missing = None;
+            for (index, met_after) in nodes.iter().zip(&mut met_after) {
+                if met_after.is_some() {
+                    continue;
+                }
+                match self.poll_node(expect, *index).await {
+                    Ok(()) => *met_after = Some(begin.elapsed()),
+                    Err(seen) => missing = Some(format!("{}: {seen}", self.node(*index).name)),
+                }
+            }
+            if missing.is_none() && expect.converged == Some(true) {
+                missing = self.compare_digests(&nodes).await.err();
+            }
+            match missing {
+                None => break,
+                Some(seen) if begin.elapsed() >= within => bail!("{seen}{}", after(within)),
+                Some(_) => tokio::time::sleep(POLL_INTERVAL).await,
+            }
+        }
+        let label = |(index, met_after): (&usize, &Option<Duration>)| {
+            Some(format!("{} {:.1} ms", self.node(*index).name, crate::numbers::milliseconds((*met_after)?)))
+        };
+        match (expect.converged, expect.within) {
+            (Some(true), _) => Ok("digests match".into()),
+            (_, None) => Ok("immediately".into()),
+            (_, Some(_)) => Ok(nodes.iter().zip(&met_after).filter_map(label).collect::<Vec<_>>().join(" · ")),
+        }
+    }
+
+    /// Asks a node once for everything that is expected of it.
+    async fn poll_node(&self, expect: &Expect, index: usize) -> PollResult {
+        self.try_poll_node(expect, index).await.unwrap_or_else(|error| Err(format!("{error:#}")))
+    }
+
+    async fn try_poll_node(&self, expect: &Expect, index: usize) -> Result<PollResult> {
+        let api = &self.node(index).api;
+        if let Some(ready) = expect.ready {
+            match api.unready().await? {
+                Some(why) if ready => return Ok(Err(why)),
+                None if !ready => return Ok(Err("ready".into())),
+                _ => {}
+            }
+        }
+        if let Some(expected) = &expect.client {
+            let id = self.client(&expected.id)?.id;
+            let found = api.client(&self.operator(index)?, &id).await?;
+            if found.is_some() != (expected.is == Presence::Visible) {
+                return Ok(Err(presence(found.is_some())));
+            }
+            let name = found.as_ref().and_then(|found| found["client_name"].as_str());
+            if expected.name.is_some() && expected.name.as_deref() != name {
+                return Ok(Err(format!("its name is {name:?}")));
+            }
+        }
+        if let Some(expected) = &expect.scope {
+            let found = api.member(&self.operator(index)?, "scopes", &expected.id).await?.is_some();
+            if found != (expected.is == Presence::Visible) {
+                return Ok(Err(presence(found)));
+            }
+        }
+        if let Some(expected) = &expect.token {
+            let active = self.accepts(expected, index).await?;
+            if active != (expected.is == TokenActivity::Active) {
+                return Ok(Err(format!("active: {active}")));
+            }
+        }
+        if let Some(expected) = &expect.session {
+            let alive = api.session_alive(&self.session(&expected.id)?).await?;
+            if alive != (expected.is == SessionLiveness::Alive) {
+                return Ok(Err(if alive { "still valid".into() } else { "not valid".into() }));
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Whether introspection says that a token is active. If the token's own client asks, but was deleted, the token is
+    /// inactive.
+    async fn accepts(&self, expected: &TokenExpectation, index: usize) -> Result<bool> {
+        let api = &self.node(index).api;
+        let token = self.token(&expected.id)?;
+        let owner = || self.state().names.owner(&expected.id).cloned().context("the token has no client");
+        let by = expected.by.as_ref().map_or_else(owner, |by| self.client(by))?;
+        match api.introspect(&by, &token.value).await {
+            Err(error) if expected.by.is_none() && error.is::<StatusError>() => {
+                match api.client(&self.operator(index)?, &by.id).await? {
+                    None => Ok(false),
+                    Some(_) => Err(error),
+                }
+            }
+            active => active,
+        }
+    }
+
+    /// Compares the digests of the nodes. The error names two nodes that hold different states.
+    async fn compare_digests(&self, nodes: &[usize]) -> PollResult {
+        let mut digests = Vec::with_capacity(nodes.len());
+        for index in nodes {
+            digests.push(self.node(*index).api.digest().await.map_err(|error| format!("{error:#}"))?);
+        }
+        match digests.windows(2).position(|pair| pair[0] != pair[1]) {
+            None => Ok(()),
+            Some(at) => Err(format!("{} and {} differ", self.node(nodes[at]).name, self.node(nodes[at + 1]).name)),
+        }
+    }
+}
+
+fn presence(found: bool) -> String {
+    if found { "still present".into() } else { "not found".into() }
+}
+
+fn after(within: Duration) -> String {
+    if within.is_zero() { String::new() } else { format!(", after {} s", within.as_secs_f32()) }
+}

@@ -1,0 +1,163 @@
+//! The fault state of the live network: cut and clogged links, the fault profile, and frames captured for replay. The
+//! [`super::proxy`] in front of each node consults it and transfers the bytes.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+
+use symbolon_engine::faults::LinkFaults;
+
+use crate::modes::links::LinkQueues;
+use crate::modes::message_faults::MessageFaults;
+use crate::plan::{FaultProfile, KeyedRng};
+
+const LINK_STREAM: u64 = 300;
+/// The number of old frames that are kept for replays.
+const MAX_CAPTURED_FRAMES: usize = 48;
+
+/// A link from one node to another, by their indices in the plan.
+pub type Route = (usize, usize);
+
+/// The network of a run, which all proxies ask.
+pub struct Network {
+    rng: KeyedRng,
+    begin: Instant,
+    state: Mutex<NetworkState>,
+    changed: watch::Sender<()>,
+}
+
+/// The faults of the links.
+#[derive(Default)]
+pub(super) struct Faults {
+    pub cut: LinkFaults,
+    pub clogged: LinkFaults,
+}
+
+#[derive(Default)]
+struct NetworkState {
+    /// The indices of the nodes, by the ids that they give in their requests.
+    members: BTreeMap<String, usize>,
+    profile: FaultProfile,
+    faults: Faults,
+    /// Nodes to which requests are refused, though their own requests pass.
+    inbound_blocked: BTreeSet<usize>,
+    refused: u64,
+    sent: BTreeMap<Route, u64>,
+    bandwidth: LinkQueues,
+    frames: VecDeque<Vec<u8>>,
+}
+
+impl Network {
+    /// Creates a network without faults. The seed decides its random draws.
+    pub fn new(seed: u64) -> Network {
+        let (changed, _) = watch::channel(());
+        Network {
+            rng: KeyedRng::of(seed, 0).at(LINK_STREAM),
+            begin: Instant::now(),
+            state: Mutex::default(),
+            changed,
+        }
+    }
+
+    /// Changes which links are cut or clogged.
+    pub(super) fn change(&self, change: impl FnOnce(&mut Faults)) {
+        change(&mut self.state().faults);
+        self.changed.send_replace(());
+    }
+
+    /// Refuses all requests to a node, while its own requests and their replies pass.
+    pub fn shut(&self, node: usize) {
+        self.state().inbound_blocked.insert(node);
+    }
+
+    /// Lets requests to a node pass again.
+    pub fn open(&self, node: usize) {
+        self.state().inbound_blocked.remove(&node);
+    }
+
+    /// The number of requests that were refused because a node was shut.
+    pub fn refused(&self) -> u64 {
+        self.state().refused
+    }
+
+    /// Sets the latency and fault rates for subsequent messages.
+    pub(super) fn set_profile(&self, profile: FaultProfile) {
+        self.state().profile = profile;
+    }
+
+    /// Disables random faults and keeps the base latency.
+    pub(super) fn clear_random_faults(&self) {
+        let mut state = self.state();
+        state.profile = FaultProfile { latency: state.profile.latency, ..FaultProfile::default() };
+    }
+
+    /// A recorded frame for a replay, `back` frames before the latest one. If there are too few, the oldest is
+    /// returned.
+    pub(super) fn old_frame(&self, back: u64) -> Option<Vec<u8>> {
+        let state = self.state();
+        let last = state.frames.len().checked_sub(1)?;
+        state.frames.get(last.saturating_sub(usize::try_from(back).unwrap_or(last))).cloned()
+    }
+
+    /// Remembers which node has this id.
+    pub(super) fn admit(&self, id: String, node: usize) {
+        self.state().members.insert(id, node);
+    }
+
+    /// The node that has this id.
+    pub(super) fn member(&self, id: &str) -> Option<usize> {
+        self.state().members.get(id).copied()
+    }
+
+    /// Whether requests to this node are refused. It counts the refusals.
+    pub(super) fn refuses(&self, to: usize) -> bool {
+        let mut state = self.state();
+        let refuses = state.inbound_blocked.contains(&to);
+        state.refused += u64::from(refuses);
+        refuses
+    }
+
+    pub(super) fn capture(&self, frame: &[u8]) {
+        let mut state = self.state();
+        if state.frames.len() == MAX_CAPTURED_FRAMES {
+            state.frames.pop_front();
+        }
+        state.frames.push_back(frame.to_vec());
+    }
+
+    /// Draws the delay and the faults for a request of this size on a link.
+    pub(super) fn request(&self, link: Route, bytes: usize) -> MessageFaults {
+        self.sample_faults(link, bytes, |profile| profile.lost_requests)
+    }
+
+    /// Draws the delay and the faults for a reply of this size on a link.
+    pub(super) fn reply(&self, link: Route, bytes: usize) -> MessageFaults {
+        self.sample_faults(link, bytes, |profile| profile.lost_replies)
+    }
+
+    fn sample_faults(&self, link: Route, bytes: usize, lost: fn(&FaultProfile) -> u64) -> MessageFaults {
+        let mut state = self.state();
+        let count = state.sent.entry(link).or_default();
+        *count += 1;
+        let rng = self.rng.at((link.0 * 1000 + link.1) as u64).at(*count);
+        let (profile, at_ms) = (state.profile, self.begin.elapsed().as_millis() as u64);
+        let mut faults = MessageFaults::sample(&profile, lost(&profile), false, rng);
+        faults.span_ms += state.bandwidth.wait_ms(link, bytes, &profile, at_ms);
+        faults
+    }
+
+    /// Waits out the delay of a message, and any clog of its link. Returns false if the message is lost.
+    pub(super) async fn transmit(&self, link: Route, faults: &MessageFaults) -> bool {
+        tokio::time::sleep(Duration::from_millis(faults.span_ms)).await;
+        // Changes are noticed from here on, so none is missed between the check and the wait.
+        let mut changed = self.changed.subscribe();
+        while self.state().faults.clogged.has(link) && changed.changed().await.is_ok() {}
+        !faults.lost && !self.state().faults.cut.has(link)
+    }
+
+    fn state(&self) -> MutexGuard<'_, NetworkState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,71 @@
+//! Detects the parts of a plan that live mode cannot run.
+
+use crate::modes::UnsupportedPlan;
+use crate::plan::action::REAL_CLOCKS;
+use crate::plan::{FaultProfile, LinkSetting, Plan, PlanItem, Range, Start, StepAction};
+
+/// Returns the first unsupported part of a plan. In a lenient plan, unsupported steps are skipped at run time
+/// instead.
+pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
+    let head = [
+        (
+            plan.start == Start::Acquainted,
+            "`start = \"acquainted\"`: live nodes cannot start with their peers already pinned; use a simulated mode"
+                .to_owned(),
+        ),
+        (
+            plan.link != LinkSetting::None,
+            "`link`: the proxies in live mode support only HTTP; use turmoil mode".into(),
+        ),
+        (plan.callers != Default::default(), "`callers`: only turmoil mode checks receipts and readiness".into()),
+        (!plan.older.is_empty(), "`older`: live nodes all run this version; use a simulated mode".into()),
+        (
+            !plan.previous_release.is_empty() || !plan.without_capabilities.is_empty(),
+            "`previous-release`: live nodes all run this version; use a simulated mode".into(),
+        ),
+        (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
+        (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
+        (!plan.clocks.is_empty(), format!("`clocks`: {REAL_CLOCKS}")),
+        (
+            !plan.forgiving && plan.gossip.part_cells.is_some(),
+            "`gossip.part-cells`: live nodes have no such option; use a simulated mode".into(),
+        ),
+    ];
+    if let Some((_, problem)) = head.into_iter().find(|(is_used, _)| *is_used) {
+        return Some(UnsupportedPlan { line: 1, problem });
+    }
+    plan.acts.iter().filter(|_| !plan.forgiving).find_map(|act| match &act.what {
+        PlanItem::Step(step) => {
+            unsupported_reason(&step.verb).map(|problem| UnsupportedPlan { line: act.line, problem })
+        }
+        PlanItem::Expect(_) => None,
+    })
+}
+
+/// The reason why live mode cannot run an action, if it cannot.
+pub(super) fn unsupported_reason(action: &StepAction) -> Option<String> {
+    let reason = match action {
+        link_action if link_action.needs_replica_link() => "only turmoil mode has a port for replica links",
+        hostile if hostile.is_hostile() => "only simulated modes can give an attacker a node's keys",
+        other => other.describe().action().unreal?,
+    };
+    Some(format!("`{}` is not supported in live mode: {reason}", action.key()))
+}
+
+/// Whether the plan has network faults, and so needs a proxy in front of each node.
+pub(super) fn needs_network(plan: &Plan) -> bool {
+    // The time of commits does not matter: here they take as long as the disk takes.
+    let profile = FaultProfile { commit: Range::default(), ..plan.weather };
+    let disturbs = |action: &StepAction| {
+        matches!(
+            action,
+            StepAction::Partition(_)
+                | StepAction::Cut(_)
+                | StepAction::Clog(_)
+                | StepAction::Heal(_)
+                | StepAction::Replay(_)
+                | StepAction::Forge(_)
+        )
+    };
+    profile != FaultProfile::default() || !plan.heals.is_empty() || plan.steps().any(|step| disturbs(&step.verb))
+}

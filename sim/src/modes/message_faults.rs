@@ -1,0 +1,61 @@
+//! Samples the delay and faults of one message from the plan's fault profile.
+
+use symbolon_engine::faults::MessageRates;
+
+use crate::plan::action::flip_bit;
+use crate::plan::{FaultProfile, KeyedRng};
+
+/// The delay and the faults that were drawn for one message.
+pub struct MessageFaults {
+    pub lost: bool,
+    /// True if the sender gets no error when the message is lost.
+    pub silent: bool,
+    /// The time that the message takes to arrive.
+    pub span_ms: u64,
+    /// If the message is duplicated, the delay between the first copy and the second.
+    pub twice_ms: Option<u64>,
+    corrupt: bool,
+    truncated: bool,
+    rng: KeyedRng,
+}
+
+/// Converts a fault profile to the engine's rates, with `lost` as the loss rate in permille. With `is_healed`, only
+/// latency applies.
+pub fn message_rates(profile: &FaultProfile, lost: u64, is_healed: bool) -> MessageRates {
+    let rates = MessageRates {
+        latency_ms: (profile.latency.min.ms(), profile.latency.max.ms()),
+        slow_permille: profile.slow.permille,
+        slow_up_to_ms: profile.slow.up_to.ms(),
+        loss_permille: lost,
+        duplicate_permille: profile.twice,
+    };
+    if is_healed { rates.healed() } else { rates }
+}
+
+impl MessageFaults {
+    /// Samples a message's faults, with `lost` as the loss rate in permille. With `is_healed`, only latency applies.
+    pub fn sample(profile: &FaultProfile, lost: u64, is_healed: bool, rng: KeyedRng) -> MessageFaults {
+        let occurs = |at: u64, rate: u64| rate > 0 && !is_healed && rng.at(at).permille(rate);
+        let delivery = message_rates(profile, lost, is_healed).draw(rng);
+        MessageFaults {
+            lost: delivery.lost,
+            silent: occurs(3, profile.silent),
+            span_ms: delivery.delay_ms,
+            twice_ms: delivery.duplicate_after_ms,
+            corrupt: occurs(5, profile.corrupt),
+            truncated: occurs(10, profile.truncated),
+            rng,
+        }
+    }
+
+    /// Alters the bytes of a message, if the random draw chose that fault. Returns whether they were altered.
+    pub fn damage(&self, bytes: &mut Vec<u8>) -> bool {
+        if self.corrupt {
+            flip_bit(bytes, self.rng);
+        }
+        if self.truncated {
+            bytes.truncate(self.rng.at(11).below(bytes.len() as u64) as usize);
+        }
+        self.corrupt || self.truncated
+    }
+}

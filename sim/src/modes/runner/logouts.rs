@@ -1,0 +1,38 @@
+//! The last phase of a run: waits until the apps have received the logout tokens that are still due to them.
+//!
+//! Retries back off exponentially, so the deadline grows with the time during which attempts may have failed.
+
+use super::SimulatedCluster;
+use crate::checks::Failure;
+use crate::coverage::Situation;
+
+/// The time allowed for delivery once apps and nodes are reachable, in addition to the backoff.
+const BASE_MS: u64 = 60_000;
+/// The additional time allowed for each node that never returns, and whose turn the others wait for.
+const PER_MISSING_NODE_MS: u64 = 30_000;
+/// The most time allowed for backoff.
+const MAX_BACKOFF_MS: u64 = 2 * 3_600_000;
+/// A run does not wait for an app that stays down for longer than this after the nodes have converged.
+const MAX_OUTAGE_MS: u64 = 600_000;
+const POLL_MS: u64 = 500;
+
+pub fn await_delivery(stage: &mut dyn SimulatedCluster) {
+    let (run, now_ms) = (stage.run(), stage.at_ms());
+    let reachable_ms = run.app_outages.end_ms().max(now_ms);
+    if !run.is_passing() || run.checks.outstanding().is_none() || reachable_ms - now_ms > MAX_OUTAGE_MS {
+        return;
+    }
+    let missing = (0..run.plan.nodes.len()).filter(|node| stage.view(*node).is_none() || !run.plan.heals(*node));
+    let allowed_ms = BASE_MS + reachable_ms.min(MAX_BACKOFF_MS) + PER_MISSING_NODE_MS * missing.count() as u64;
+    while let Some((check, what)) = stage.run().checks.outstanding() {
+        let at_ms = stage.at_ms();
+        if at_ms >= reachable_ms + allowed_ms {
+            let what = format!("{what}, although it has been reachable for {allowed_ms} ms");
+            return stage.run_mut().checks.fail(Failure { check, at_ms, node: None, what });
+        }
+        if !stage.pass_until(at_ms + POLL_MS) {
+            return;
+        }
+    }
+    stage.run_mut().coverage.hit(Situation::LogoutRetried);
+}

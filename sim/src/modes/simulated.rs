@@ -1,0 +1,302 @@
+//! The node environment that all simulated modes share: start time, configuration, and clocks and disks that can
+//! fail.
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use sha2::{Digest, Sha256};
+use symbolon_core::config::{Config, StaticUser, Without};
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::Crypto;
+use symbolon_core::replica::{RecoveredRows, Row, Table};
+use symbolon_core::request::{Work, WorkResult};
+use symbolon_core::state::{COLLECTIONS, Capability, EntryKind, RESTRICTIONS, Release, Statement, StatementKind};
+use symbolon_core::testkit::{self, Disk};
+use symbolon_core::time::{Now, Tick, Wall};
+use symbolon_core::wire::row;
+use symbolon_engine::faults::{self, Backups};
+
+use super::names::NameBindings;
+use crate::plan::{ClockError, KeyedRng, Plan, StepAction};
+use crate::{scripts, workload};
+
+/// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
+/// faults are injected, so that some clocks are stepped across them.
+pub const EPOCH_MS: u64 = 1_800_000_015_000;
+
+/// A second user of the users file, who can be deleted. The file contains them only if a step revokes their access.
+pub const FILE_USER: &str = "file-user";
+/// The password of [`FILE_USER`] in the users file.
+pub const FILE_PASSWORD: &str = "first password";
+
+/// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
+pub fn config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
+    let mut config = Config {
+        gossip: plan.gossip.config(),
+        tokens: plan.tokens.config(),
+        without: missing_features(plan, index),
+        ..testkit::config(cluster, &plan.nodes[index], scheme)
+    };
+    if plan.has_errands() {
+        scripts::configure(&mut config);
+    } else if plan.has_workload() {
+        workload::configure(&mut config);
+        // Recipes require RS256.
+        if plan.steps().any(|step| matches!(&step.verb, StepAction::Perform(it) if it.name == "connect-recipe")) {
+            config.tokens.id_token_algorithms.insert(symbolon_core::crypto::JwsAlgorithm::Rs256);
+        }
+    }
+    if plan.steps().any(|step| revokes_file_user(&step.verb)) {
+        let (name, password_hash) = (FILE_USER.into(), crate::plan::action::sent_password(FILE_PASSWORD));
+        config.users.push(StaticUser { name, password_hash, groups: Default::default(), protected: false });
+    }
+    config
+}
+
+fn revokes_file_user(action: &StepAction) -> bool {
+    match action {
+        StepAction::DeleteUser(delete) => delete.user == FILE_USER,
+        StepAction::DisableUser(disable) => disable.user == FILE_USER,
+        StepAction::SetPassword(set) => set.user == FILE_USER,
+        _ => false,
+    }
+}
+
+/// The features that a node's build lacks.
+fn missing_features(plan: &Plan, index: usize) -> Without {
+    let mut without = Without::default();
+    without.capabilities.extend(&plan.without_capabilities);
+    if !plan.is_current(index) {
+        without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
+        let newer = COLLECTIONS.iter().filter(|kind| kind.since > Release::Commit12eaf8d);
+        without.collections.extend(newer.map(|kind| kind.collection.0));
+        without.entries.insert(EntryKind::RETIRED_KEY.0);
+    }
+    if plan.is_older(index) {
+        without.collections.extend(RESTRICTIONS.iter().map(|collection| collection.0));
+        without.entries.insert(EntryKind::LISTED.0);
+    }
+    without
+}
+
+/// If the plan needs a cluster key, configures all nodes with it and with a signed membership statement for each
+/// founding member. The private key goes into `names`, so that the plan's operator can sign the expulsion.
+pub fn install_cluster_key<'a>(
+    plan: &Plan,
+    crypto: &Crypto,
+    nodes: impl Iterator<Item = (NodeId, &'a mut Arc<Config>)>,
+    names: &mut NameBindings,
+) {
+    if !plan.has_cluster_key() {
+        return;
+    }
+    let key = crypto.ecdsa.signing_key(&[7; 32]).expect("a small number is a key");
+    let nodes: Vec<(NodeId, &mut Arc<Config>)> = nodes.collect();
+    let invited = nodes.iter().enumerate().filter(|(index, _)| plan.invites(*index));
+    let invited = invited.map(|(index, (node, _))| (plan.nodes[index].clone(), *node));
+    let (newcomers, members): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        invited.partition(|(name, _)| plan.newcomers.contains(name));
+    names.newcomers = newcomers;
+    let sign = |node: &NodeId| {
+        Statement::sign(&*key, &key.public(), (StatementKind::Admit, *node), None, Wall(0)).to_bytes()
+    };
+    let statements: Vec<Vec<u8>> = members.values().map(sign).collect();
+    for (_, config) in nodes {
+        Arc::make_mut(config).cluster_key = Some((key.public(), statements.clone()));
+    }
+    names.members = Some((members, key));
+}
+
+/// The configuration with which a process begins. The file that names the cluster key may be missing.
+pub fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Config> {
+    let mut config = config.clone();
+    if lacks_cluster_key {
+        Arc::make_mut(&mut config).cluster_key = None;
+    }
+    config
+}
+
+/// The prefix of the foreign hashes that scripts import.
+const SALTED_SHA256: &str = "{SSHA256}";
+
+fn matches_salted_sha256(password: &str, hash: &str) -> bool {
+    let bytes = STANDARD.decode(hash.trim_start_matches(SALTED_SHA256)).unwrap_or_default();
+    let Some((digest, salt)) = bytes.split_at_checked(Sha256::output_size()) else { return false };
+    Sha256::new().chain_update(password).chain_update(salt).finalize().as_slice() == digest
+}
+
+/// Runs a blocking job synchronously. Directory lookups go to the scripts' simulated directory.
+pub fn work(work: Work) -> WorkResult {
+    match work {
+        Work::AskDirectory(query) => WorkResult::Attested(scripts::directory(&query)),
+        Work::Fetch { address, .. } => {
+            WorkResult::Fetched { text: scripts::client_document(&address), address, is_fresh: true }
+        }
+        Work::Call(call) => {
+            WorkResult::Called { text: workload::provider_response(&call), address: call.address, is_new: true }
+        }
+        // Imported hashes are real, because the node refuses any other.
+        Work::VerifyPassword { password, hash } if hash.starts_with(SALTED_SHA256) => {
+            WorkResult::Verified { matches: matches_salted_sha256(&password, &hash), hash }
+        }
+        other => testkit::work(other),
+    }
+}
+
+/// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
+pub fn bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
+    let mut bytes = [0; N];
+    for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
+        piece.copy_from_slice(&rng.at(at as u64).word().to_le_bytes());
+    }
+    bytes
+}
+
+/// The clocks of a node: an exact monotonic clock, and a wall clock that may be wrong. It dereferences to the latter.
+#[derive(Clone, Copy)]
+pub struct Clock {
+    wall: faults::Clock,
+    error: ClockError,
+}
+
+impl Clock {
+    /// The clock of a node at the beginning.
+    pub fn new(plan: &Plan, index: usize) -> Clock {
+        let error = plan.clocks.get(&plan.nodes[index]).copied().unwrap_or_default();
+        Clock { wall: faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm), error }
+    }
+
+    /// The readings of the node's clocks at this true time.
+    pub fn now(&self, at_ms: u64) -> Now {
+        Now { tick: Tick(at_ms), wall: Wall(self.wall.read(at_ms)) }
+    }
+
+    /// Advances the wall clock of a stopped node permanently.
+    pub fn skip(&mut self, span_ms: u64) {
+        self.error.offset.0 += span_ms as i64;
+        let steps = self.wall.steps;
+        self.wall = faults::Clock::new(EPOCH_MS, self.error.offset.0, self.error.ppm);
+        self.wall.steps = steps;
+    }
+
+    /// Ends any fault because the node starts, perhaps with a new error.
+    pub fn boot(&mut self, error_ms: Option<i64>) {
+        self.wall.end_fault(None);
+        if let Some(error_ms) = error_ms {
+            self.wall.step(error_ms);
+        }
+    }
+
+    /// The number of the latest fault, while the wall clock has one.
+    pub fn fault(&self) -> Option<u64> {
+        let mut corrected = self.wall;
+        corrected.end_fault(None).then_some(self.wall.steps)
+    }
+
+    /// Offsets the wall clock by `by_ms`, in place of any earlier step. Returns the number of this fault.
+    pub fn step(&mut self, by_ms: i64) -> u64 {
+        self.wall.step(by_ms)
+    }
+
+    /// Stops the wall clock. Returns the number of this fault.
+    pub fn freeze(&mut self, at_ms: u64) -> u64 {
+        self.wall.freeze(at_ms)
+    }
+
+    /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
+    /// Returns whether the clock changes.
+    pub fn right(&mut self, step: Option<u64>) -> bool {
+        self.wall.end_fault(step)
+    }
+}
+
+impl Default for Clock {
+    fn default() -> Clock {
+        Clock { wall: faults::Clock::new(EPOCH_MS, 0, 0), error: ClockError::default() }
+    }
+}
+
+impl Deref for Clock {
+    type Target = faults::Clock;
+
+    fn deref(&self) -> &faults::Clock {
+        &self.wall
+    }
+}
+
+impl DerefMut for Clock {
+    fn deref_mut(&mut self) -> &mut faults::Clock {
+        &mut self.wall
+    }
+}
+
+/// The durable rows of a simulated disk, and its backups by their names in the plan.
+#[derive(Default)]
+pub struct DiskContents {
+    pub rows: Disk,
+    backups: Backups<Disk>,
+}
+
+impl DiskContents {
+    pub fn apply(&mut self, batch: Vec<Row>) {
+        testkit::write(&mut self.rows, batch);
+    }
+
+    /// The contents of the disk, as a node reads them when it starts.
+    pub fn recovered(&self) -> RecoveredRows {
+        testkit::rows(&self.rows).collect()
+    }
+
+    pub fn back_up(&mut self, name: &str) {
+        self.backups.save(name, &self.rows);
+    }
+
+    /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers and the import record
+    /// survive, because real nodes keep them in files beside the identity. `None` if there is no such copy.
+    pub fn replacement_rows(&self, copy: Option<&str>) -> Option<Disk> {
+        let copy = self.backups.replacement(copy)?;
+        let mut rows = testkit::after_loss(&self.rows);
+        rows.extend(copy.into_iter().filter(|((table, _), _)| *table != Table::Imports));
+        Some(rows)
+    }
+
+    /// Marks the database as `symbolon restore` does. The time of its last change stands for the time of the backup.
+    pub fn mark_restored(&mut self) {
+        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        let marked = meta.and_then(|meta| {
+            let backup_time = row::read_meta(meta.value.as_deref()?).ok()?.clock.wall();
+            meta.mark_restored(backup_time).ok()
+        });
+        self.apply(marked.into_iter().collect());
+    }
+
+    /// Replaces everything by a backup, including the list of members, as `symbolon restore` does on a new machine.
+    pub fn restore_members(&mut self, backup: &str) {
+        self.rows = self.backups.replacement(Some(backup)).unwrap_or_default();
+        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        self.apply(meta.and_then(|meta| meta.with_restored_members().ok()).into_iter().collect());
+    }
+
+    /// Cuts one row in half, and returns what remains of it.
+    pub fn tear(&mut self, rng: KeyedRng) -> Option<Row> {
+        let is_torn = |(table, _): &(Table, Vec<u8>)| matches!(table, Table::Cells | Table::Marks);
+        let count = self.rows.keys().filter(|key| is_torn(key)).count() as u64;
+        let at = rng.below(count) as usize;
+        let ((table, key), value) = self.rows.iter_mut().filter(|(key, _)| is_torn(key)).nth(at)?;
+        value.truncate(value.len() / 2);
+        Some(Row { table: *table, key: key.clone(), value: Some(value.clone()) })
+    }
+
+    /// Whether the disk holds a statement that the cluster key signed. Without one, the node would not start if the
+    /// file that names the key is missing.
+    pub fn names_cluster_key(&self) -> bool {
+        self.rows.keys().any(|(table, key)| *table == Table::Pinned && row::is_statement_key(key))
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DiskContents as Stored, install_cluster_key as found};

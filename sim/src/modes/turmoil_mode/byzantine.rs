@@ -1,0 +1,152 @@
+//! Delivers forged frames in turmoil mode. Each is posted to its receiver's gossip endpoint, and the response is
+//! checked.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::StatusCode;
+use symbolon_core::envelope::{Cms, Envelope};
+use symbolon_core::fault::Reject;
+use symbolon_core::link;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::message::{self, Body};
+use symbolon_server::cluster::peer_http::SECRET_HEADER;
+
+use super::clock::true_ms;
+use super::event_loop::TurmoilWorld;
+use super::host_state::HostState;
+use super::network::wait_unclogged;
+use crate::checks::Observation;
+use crate::modes::byzantine::ForgedFrame;
+use crate::modes::client::api::SYNC;
+use crate::modes::client::http::Reply;
+use crate::modes::core_mode::frame_hash;
+use crate::modes::{Nodes, SimulatedCluster};
+use crate::plan::Plan;
+
+/// Unchecked responses to forged frames.
+pub(super) type ForgeryReplies = Arc<Mutex<Vec<(SentForgery, anyhow::Result<Reply>)>>>;
+
+pub(super) struct SentForgery {
+    from: usize,
+    to: usize,
+    name: u64,
+    sent: Wall,
+    /// The receiver's wall clock when the frame arrived.
+    arrived: Wall,
+    receiver: ReceiverState,
+}
+
+/// The receiver's state when a forged frame arrives: how often its clock was stepped, and when its incarnation
+/// started by that clock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ReceiverState {
+    steps: u64,
+    began: Wall,
+}
+
+impl TurmoilWorld {
+    /// Posts a forged frame to its receiver's gossip endpoint, subject to cuts and clogs on the claimed sender's
+    /// link. The client host sends it, because the member's own process is not involved.
+    pub(super) fn post_forgery(&mut self, ForgedFrame { from, to, frame, sent, lie }: ForgedFrame) {
+        let name = frame_hash(&frame);
+        self.with_recorder(|recorder| recorder.lied(from, lie.dot, &lie.key));
+        self.see(to, &Observation::Lied { name, lie: &lie });
+        self.see(from, &Observation::Sent(&frame));
+        self.see(from, &Observation::Requested { name, wall: sent });
+        self.record.hash_frame(self.at_ms, from, &frame);
+        self.network.capture(&frame);
+        if !self.runs(to) || self.cut.has((from, to)) {
+            return;
+        }
+        let (api, faults, replies) =
+            (self.callers[to].api.clone(), self.network.clone(), self.forgery_replies.clone());
+        let (host, proof) = (self.hosts[to].clone(), self.proof((from, to), &frame));
+        self.client_host.spawn(async move {
+            wait_unclogged(&faults, (from, to)).await;
+            let (receiver, asked) = (ReceiverState::now(&host), host.clock().now(true_ms()).wall);
+            let answer = api.frame(proof, frame).await;
+            let forgery = SentForgery { from, to, name, sent, arrived: asked, receiver };
+            replies.lock().unwrap_or_else(PoisonError::into_inner).push((forgery, answer));
+        });
+    }
+
+    /// The headers that prove the link secret, as any member sends them.
+    fn proof(&self, (from, to): (usize, usize), frame: &[u8]) -> Vec<(&'static str, String)> {
+        let (secrets, to) = (self.hosts[from].keyring.secrets(), self.hosts[to].keys().node().0);
+        let asked = secrets.sign_request(link::RequestTarget { to, path: SYNC }, frame);
+        asked.map(|asked| (SECRET_HEADER, URL_SAFE_NO_PAD.encode(asked.header()))).into_iter().collect()
+    }
+
+    /// Checks the responses that have arrived for the false messages of hostile members.
+    pub(super) fn check_forgery_replies(&mut self) {
+        let replies = std::mem::take(&mut *self.forgery_replies.lock().unwrap_or_else(PoisonError::into_inner));
+        for (forgery, answer) in replies {
+            match answer {
+                Ok(reply) => self.check_forgery_reply(&forgery, &reply),
+                Err(error) => self.record.hash_bytes(self.at_ms, forgery.to, format!("{error:#}").as_bytes()),
+            }
+        }
+    }
+
+    fn check_forgery_reply(&mut self, forgery: &SentForgery, reply: &Reply) {
+        self.record.hash_bytes(self.at_ms, forgery.to, reply.status.as_str().as_bytes());
+        let name = self.hosts[forgery.to].name();
+        match reply.status {
+            StatusCode::OK => match self.decrypt_reply(forgery, &reply.body) {
+                Ok(Body::Message(_)) => self.report_accepted(forgery),
+                Ok(Body::Refusal(_)) => {}
+                Err(reject) => {
+                    self.run.trouble.get_or_insert(format!(
+                        "{name} responded to a forged frame with an invalid frame ({})",
+                        reject.name()
+                    ));
+                }
+            },
+            StatusCode::INTERNAL_SERVER_ERROR => {
+                self.run
+                    .trouble
+                    .get_or_insert(format!("{name} returned an internal server error for a forged frame"));
+            }
+            _ => {}
+        }
+    }
+
+    /// Decrypts the response to a forged frame with the stolen keys.
+    fn decrypt_reply(&self, forgery: &SentForgery, frame: &[u8]) -> Result<Body, Reject> {
+        let (attacker, author) = (self.hosts[forgery.from].keys(), self.hosts[forgery.to].keys());
+        let crypto = self.crypto(forgery.from);
+        let opener = attacker.to_bytes()[32..96].try_into().map(|seed| crypto.kem.decapsulation_key(seed));
+        let (Ok(opener), Some(author)) = (opener, crypto.ecdsa.verifying_key(&author.gossip_key())) else {
+            return Err(Reject::Malformed);
+        };
+        let packet = Cms.read(frame)?.open(&*author, crypto, &*opener)?;
+        message::decode(&packet.body)
+    }
+
+    /// Reports that a forged frame was accepted, unless a clock has since moved in a way that affects whether it was
+    /// acceptable.
+    fn report_accepted(&mut self, forgery: &SentForgery) {
+        let SentForgery { to, name, arrived: asked, receiver, .. } = *forgery;
+        let answered = self.now(to).wall;
+        let is_alike = forgery.is_timely(asked, &self.run.plan) == forgery.is_timely(answered, &self.run.plan);
+        if is_alike && receiver == ReceiverState::now(&self.hosts[to]) {
+            self.see(to, &Observation::Took { name, wall: asked, began: receiver.began });
+        }
+    }
+}
+
+impl ReceiverState {
+    fn now(host: &HostState) -> ReceiverState {
+        let steps = host.clock().steps;
+        ReceiverState { steps, began: host.incarnation().began }
+    }
+}
+
+impl SentForgery {
+    /// Whether the frame's claimed send time is within the allowed clock drift.
+    fn is_timely(&self, wall: Wall, plan: &Plan) -> bool {
+        self.sent.distance(wall) <= plan.gossip.config().max_clock_drift
+    }
+}

@@ -1,0 +1,511 @@
+//! Implements the node and cluster interfaces through which steps act in turmoil mode.
+
+use std::sync::Arc;
+
+use symbolon_core::admin::{AcceptDatabase, Resume};
+use symbolon_core::crypto::Crypto;
+use symbolon_core::envelope::Cms;
+use symbolon_core::link::Secrets;
+use symbolon_core::request::Actor;
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_server::runtime::ports::Storage;
+
+use super::client_host::CLIENT_HOST;
+use super::clock::CALENDAR_START_MS;
+use super::event_loop::TurmoilWorld;
+use super::record::TraceEvent;
+use super::{disk, liveness, sessions, socket};
+use crate::checks::{Moment, Observation};
+use crate::history::Recorder;
+use crate::modes::CallResult;
+use crate::modes::byzantine::{ForgedFrame, MemberSecrets};
+use crate::modes::calls::{CoreCall, HttpCall};
+use crate::modes::mutant::ActiveMutant;
+use crate::modes::nodes::{FaultEnd, Nodes};
+use crate::modes::runner::{NodeFaults, Run, SimulatedCluster, scheduler};
+use crate::plan::action::{Admission, LostSecret, TrustFile};
+use crate::plan::{KeyedRng, Plan, Span};
+
+impl TurmoilWorld {
+    /// Whether the process runs, and was not asked to end.
+    pub(super) fn is_active(&self, node: usize) -> bool {
+        let incarnation = self.hosts[node].incarnation();
+        incarnation.runs && !incarnation.is_stopping
+    }
+
+    /// Ends the pause of a node. The messages that were held arrive.
+    fn unpause(&mut self, node: usize) {
+        if self.pauses[node].end_all().is_some() {
+            self.hosts[node].disk().is_paused = false;
+            self.sim.release(self.hosts[node].name(), CLIENT_HOST);
+            self.sync_links();
+        }
+    }
+
+    fn mark_disk_replaced(&self, node: usize) {
+        let mut incarnation = self.hosts[node].incarnation();
+        incarnation.disk_replaced = true;
+        if self.mutant == Some(ActiveMutant::RewindEntropy) {
+            self.hosts[node].source.rewind();
+        }
+    }
+
+    /// Gives a running node the link secrets that it should have now, as after `SIGHUP`.
+    fn reload_secrets(&self, node: usize) {
+        let links = self.hosts[node].incarnation().links.clone();
+        if let Some(links) = links {
+            links.change_secrets(self.hosts[node].keyring.secrets());
+        }
+    }
+}
+
+impl Nodes for TurmoilWorld {
+    fn plan(&self) -> &Plan {
+        &self.run.plan
+    }
+
+    fn stage(&mut self) -> Option<&mut dyn SimulatedCluster> {
+        Some(self)
+    }
+
+    fn schedule(&mut self, after: Span, end: FaultEnd) {
+        self.scheduled += 1;
+        self.ends.insert((self.at_ms + after.ms(), self.scheduled), end);
+    }
+
+    fn refuse(&mut self, why: &str) {
+        scheduler::handle_refusal(self, why);
+    }
+
+    fn chance(&self, node: usize) -> KeyedRng {
+        self.run.chance.at(500).at(self.at_ms).at(node as u64)
+    }
+
+    fn runs(&self, node: usize) -> bool {
+        self.view(node).is_some()
+    }
+
+    fn answers(&self, node: usize) -> bool {
+        self.runs(node) && !self.pauses[node].is_paused()
+    }
+
+    fn incarnation(&self, node: usize) -> u64 {
+        self.hosts[node].incarnation().number
+    }
+
+    /// Crashes the node's host. A random prefix of its pending writes reaches the disk, perhaps an empty one.
+    fn kill(&mut self, node: usize) {
+        self.unpause(node);
+        let host = self.hosts[node].clone();
+        if !host.incarnation().runs {
+            return;
+        }
+        socket::close_in_order(|| self.sim.crash(host.name()));
+        disk::crash(&host, self.at_ms);
+        let mut incarnation = host.incarnation();
+        (incarnation.runs, incarnation.handle) = (false, None);
+        self.record.add(self.at_ms, node, TraceEvent::Ended);
+    }
+
+    /// Asks the node to shut down. It answers open requests first, and makes its last writes durable.
+    fn stop(&mut self, node: usize) {
+        let mut incarnation = self.hosts[node].incarnation();
+        if let Some(stopper) = incarnation.stopper.take() {
+            incarnation.is_stopping = true;
+            stopper.send_replace(true);
+        }
+    }
+
+    /// Starts the node, and ends any fault of its clock. A process that is still shutting down is killed first.
+    fn start(&mut self, node: usize) {
+        if self.is_active(node) {
+            return;
+        }
+        self.kill(node);
+        let host = &self.hosts[node];
+        let mut incarnation = host.incarnation();
+        incarnation.number += 1;
+        (incarnation.runs, incarnation.is_stopping) = (true, false);
+        (incarnation.exit_error, incarnation.stopper) = (None, None);
+        drop(incarnation);
+        host.clock().boot(self.run.conditions.hosts[node].boot_error_ms.take());
+        socket::close_in_order(|| self.sim.bounce(host.name()));
+    }
+
+    /// Freezes a node, as far as others can see: messages from and to it are held, and nothing becomes durable. Its own
+    /// timers run on.
+    fn pause(&mut self, node: usize) -> bool {
+        let pauses = self.hosts[node].incarnation().runs && !self.pauses[node].is_paused();
+        if pauses {
+            self.pauses[node].begin();
+            self.hosts[node].disk().is_paused = true;
+            self.sim.hold(self.hosts[node].name(), CLIENT_HOST);
+            self.sync_links();
+        }
+        pauses
+    }
+
+    fn resume(&mut self, node: usize) {
+        self.unpause(node);
+        // Requests from before the pause may arrive only now. So the checks receive the node's link secrets again, and
+        // allow for such requests.
+        self.report_secrets(node);
+    }
+
+    fn back_up(&mut self, node: usize, name: &str) {
+        self.hosts[node].disk().stored.back_up(name);
+    }
+
+    fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool {
+        if self.hosts[node].disk().stored.replacement_rows(copy).is_none() {
+            return false;
+        }
+        self.kill(node);
+        let mut disk = self.hosts[node].disk();
+        disk.stored.rows = disk.stored.replacement_rows(copy).unwrap_or_default();
+        drop(disk);
+        self.mark_disk_replaced(node);
+        true
+    }
+
+    fn mark_restored(&mut self, node: usize) {
+        self.hosts[node].disk().stored.mark_restored();
+    }
+
+    fn accept_database(&mut self, node: usize) {
+        let Some(handle) = self.hosts[node].incarnation().handle.clone() else { return };
+        let number = self.run.next_call_number();
+        scheduler::register_call(self, number);
+        self.send(node, number, |_| async move {
+            handle.ask(Actor::Operator, AcceptDatabase, None).await?.0?;
+            Ok(CallResult::Done)
+        });
+    }
+
+    fn lose_file(&mut self, node: usize, file: TrustFile, is_lost: bool) {
+        self.kill(node);
+        match file {
+            TrustFile::Cluster => {
+                let is_named = self.hosts[node].disk().stored.names_cluster_key();
+                self.hosts[node].incarnation().lacks_cluster_key = is_lost && is_named;
+            }
+            TrustFile::Peers => {} // The database holds the same data, and the file is rebuilt from it.
+        }
+    }
+
+    fn tear_disk(&mut self, node: usize) {
+        self.kill(node);
+        let rng = self.hosts[node].rng.at_ms(self.at_ms).at(self.incarnation(node));
+        let torn = self.hosts[node].disk().tear(rng.at(disk::TEAR_STREAM));
+        torn.into_iter().for_each(|row| self.record.add(self.at_ms, node, TraceEvent::Torn(row)));
+    }
+
+    fn slow_disk(&mut self, node: usize, by: Span) {
+        self.hosts[node].disk().writes.slow_ms = by.ms();
+    }
+
+    fn fail_disk(&mut self, node: usize, fails: bool) {
+        self.hosts[node].disk().writes.fails = fails;
+    }
+
+    fn step_clock(&mut self, node: usize, by_ms: i64) -> u64 {
+        self.hosts[node].clock().step(by_ms)
+    }
+
+    fn freeze_clock(&mut self, node: usize) -> u64 {
+        self.hosts[node].clock().freeze(self.at_ms)
+    }
+
+    fn right_clock(&mut self, node: usize, step: Option<u64>) {
+        self.hosts[node].clock().right(step);
+    }
+
+    fn accept_clock(&mut self, node: usize) {
+        let handle = self.hosts[node].incarnation().handle.clone();
+        if let Some(handle) = handle {
+            let number = self.run.next_call_number();
+            scheduler::register_call(self, number);
+            self.send(node, number, |_| async move {
+                handle.accept_clock().await;
+                Ok(CallResult::Done)
+            });
+        }
+    }
+
+    fn sever(&mut self, links: &[(usize, usize)]) -> u64 {
+        self.cut.add(links);
+        self.sync_links();
+        self.recorder().map_or(0, |recorder| recorder.cut(None, links.to_vec()))
+    }
+
+    fn mend(&mut self, links: &[(usize, usize)], cut: u64) {
+        if !self.run.healed {
+            self.with_recorder(|recorder| recorder.healed(Some(cut)));
+            self.cut.remove(links);
+            self.sync_links();
+        }
+    }
+
+    fn clog(&mut self, links: &[(usize, usize)]) {
+        self.network.state().clogged.add(links);
+    }
+
+    fn unclog(&mut self, links: &[(usize, usize)]) {
+        self.network.state().clogged.remove(links);
+    }
+
+    /// Ends all cuts and clogs, and removes all attackers from links.
+    fn mend_all(&mut self) {
+        self.with_recorder(|recorder| recorder.healed(None));
+        self.cut.clear();
+        self.network.state().clogged.clear();
+        self.register.clear();
+        self.sync_links();
+    }
+
+    fn heard(&self, back: u64) -> Option<Vec<u8>> {
+        self.network.captured_frame(back)
+    }
+
+    fn replay(&mut self, to: usize, back: u64) {
+        if let Some(frame) = self.heard(back) {
+            self.throw(to, frame);
+        }
+    }
+
+    fn throw(&mut self, to: usize, bytes: Vec<u8>) {
+        if self.runs(to) {
+            let number = self.run.next_call_number();
+            self.send(to, number, |caller| async move {
+                caller.api.frame(Vec::new(), bytes).await.map(|_| CallResult::Done)
+            });
+        }
+    }
+
+    fn pin_peers(&mut self, node: usize) {
+        let others = (0..self.callers.len()).filter(|other| *other != node);
+        let others = others.map(|other| self.callers[other].api.clone()).collect();
+        let number = self.run.next_call_number();
+        scheduler::register_call(self, number);
+        self.send(node, number, |caller| caller.pin(others));
+    }
+
+    fn roll_secret(&mut self, node: usize) {
+        self.hosts[node].keyring.roll();
+        self.reload_secrets(node);
+        self.report_secrets(node);
+    }
+
+    /// Takes the link secret from a node. If it gets no wrong one instead, the node is restarted, because it would
+    /// otherwise keep the connections that the secret has opened.
+    fn lose_secret(&mut self, node: usize, what: LostSecret) -> u64 {
+        let loss = self.hosts[node].keyring.lose(what);
+        if what == LostSecret::Absent && self.is_active(node) {
+            self.kill(node);
+            self.start(node);
+        } else {
+            self.reload_secrets(node);
+        }
+        self.report_secrets(node);
+        loss
+    }
+
+    fn find_secret(&mut self, node: usize, loss: Option<u64>) {
+        let furthest = self.hosts.iter().map(|host| host.keyring.steps()).max().unwrap_or_default();
+        if self.hosts[node].keyring.restore(loss, furthest) {
+            self.reload_secrets(node);
+        }
+        self.report_secrets(node);
+    }
+
+    fn relay(&mut self, links: &[(usize, usize)], stays: bool) {
+        self.register.relay(links, stays);
+    }
+
+    fn intrude(&mut self, from: usize, to: usize, swapped: bool) {
+        self.client_host.spawn(sessions::intrude(self.hosts[from].clone(), self.hosts[to].clone(), swapped));
+    }
+}
+
+impl SimulatedCluster for TurmoilWorld {
+    fn run(&self) -> &Run {
+        &self.run
+    }
+
+    fn run_mut(&mut self) -> &mut Run {
+        &mut self.run
+    }
+
+    fn see(&mut self, node: usize, observation: &Observation<'_>) {
+        self.run.checks.see(Moment { at_ms: self.at_ms, node, plan: &self.run.plan }, observation);
+    }
+
+    fn recorder(&mut self) -> Option<&mut Recorder> {
+        let recorder = self.run.recorder.as_deref_mut()?;
+        recorder.at(self.at_ms);
+        Some(recorder)
+    }
+
+    fn at_ms(&self) -> u64 {
+        self.at_ms
+    }
+
+    fn look_ms(&self) -> u64 {
+        20
+    }
+
+    fn storm(&mut self) -> bool {
+        while !self.run.healed {
+            if !self.advance() {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn pass_until(&mut self, end_ms: u64) -> bool {
+        while self.at_ms < end_ms {
+            if !self.advance() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// This mode polls the plan at every time step, and needs the wake-up time only to skip idle time.
+    fn wake(&mut self, at_ms: u64) {
+        self.wakes_ms = at_ms;
+    }
+
+    fn faults(&self, node: usize) -> NodeFaults {
+        let process = self.is_active(node).then(|| self.incarnation(node));
+        let (disk, network) = (self.hosts[node].disk(), self.network.state());
+        let is_blocked = |to: &usize| self.cut.has((node, *to)) || network.clogged.has((node, *to));
+        NodeFaults {
+            process,
+            is_paused: self.pauses[node].is_paused(),
+            has_slow_disk: disk.writes.slow_ms > 0,
+            has_failing_disk: disk.writes.fails,
+            has_failed_disk: self.liveness.has_failed_disk(node),
+            clock_fault: self.hosts[node].clock().fault(),
+            blocked: (0..self.hosts.len()).filter(is_blocked).collect(),
+        }
+    }
+
+    fn advance_calendar(&mut self, span_ms: u64) {
+        CALENDAR_START_MS.set(CALENDAR_START_MS.get() + span_ms);
+        self.hosts.iter().for_each(|host| host.clock().skip(span_ms));
+    }
+
+    fn restore_members(&mut self, node: usize, backup: &str) {
+        self.hosts[node].disk().stored.restore_members(backup);
+    }
+
+    fn upgrade(&mut self, node: usize) {
+        let mut incarnation = self.hosts[node].incarnation();
+        let config = incarnation.joined_config.get_or_insert_with(|| self.hosts[node].config.clone());
+        Arc::make_mut(config).without = Default::default();
+    }
+
+    fn resume_node(&mut self, node: usize, peer: Option<String>) {
+        let Some(handle) = self.hosts[node].incarnation().handle.clone() else { return };
+        let number = self.run.next_call_number();
+        scheduler::register_call(self, number);
+        self.send(node, number, |_| async move {
+            handle.ask(Actor::Operator, Resume { peer }, None).await?.0?;
+            Ok(CallResult::Done)
+        });
+    }
+
+    fn member(&self, node: usize) -> MemberSecrets {
+        let host = &self.hosts[node];
+        MemberSecrets {
+            keys: host.keys(),
+            config: host.config.clone(),
+            crypto: host.crypto.clone(),
+            envelope: Arc::new(Cms),
+            view: host.incarnation().view.clone(),
+            wall: self.now(node).wall,
+        }
+    }
+
+    fn link_secrets(&self, node: usize) -> Secrets {
+        self.hosts[node].keyring.secrets()
+    }
+
+    fn store_admission(&mut self, node: usize, admission: Admission) {
+        let host = &self.hosts[node];
+        let mut config = host.config.clone();
+        Arc::make_mut(&mut config).cluster_key = Some(admission.cluster_file);
+        host.incarnation().joined_config = Some(config);
+        host.disk().stored.rows.extend(admission.pins);
+    }
+
+    fn view(&self, node: usize) -> Option<Arc<View>> {
+        let incarnation = self.hosts[node].incarnation();
+        incarnation.handle.as_ref().and(incarnation.view.clone())
+    }
+
+    /// The view from which the node answers callers. After a failure of its disk, this is the view of its former
+    /// incarnation until the next one has made something durable.
+    fn shown(&self, node: usize) -> Option<Arc<View>> {
+        self.hosts[node].incarnation().handle.as_ref().map(|handle| Arc::clone(&handle.view()))
+    }
+
+    fn now(&self, node: usize) -> Now {
+        self.hosts[node].clock().now(self.at_ms)
+    }
+
+    fn crypto(&self, node: usize) -> &Crypto {
+        &self.hosts[node].crypto
+    }
+
+    fn asked(&self, node: usize) -> u64 {
+        self.requests_sent[node]
+    }
+
+    fn disk_is_idle(&self, node: usize) -> bool {
+        self.hosts[node].disk().is_idle()
+    }
+
+    fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>> {
+        let log = super::disk::MemoryStorage(self.hosts[node].clone()).audit_log().ok()??;
+        log.keys(AuditKey(since_ms, [0; 16]), AuditKey::MAX, 1 << 30).ok()
+    }
+
+    fn clear_up(&mut self) {
+        self.network.state().is_healed = true;
+    }
+
+    fn bring(&mut self, sealed: ForgedFrame) {
+        self.post_forgery(sealed);
+    }
+
+    fn begin_as(&mut self, node: usize, of: usize) -> bool {
+        let rows = self.hosts[of].disk().stored.rows.clone();
+        if self.hosts[node].incarnation().runs || rows.is_empty() {
+            return false;
+        }
+        let keys = self.hosts[of].keys();
+        let id = keys.node();
+        self.hosts[node].set_identity(keys);
+        self.hosts[node].disk().stored.rows = rows;
+        self.mark_disk_replaced(node);
+        self.start(node);
+        self.with_recorder(|recorder| recorder.impersonates(node, id));
+        self.see(node, &Observation::Cloned);
+        true
+    }
+
+    fn ask(&mut self, node: usize, number: u64, (_, requests): (CoreCall, HttpCall), repeats: bool) {
+        if self.begin_operation(node, number) {
+            return;
+        }
+        let verb = self.run.open.get(&number).map(|open| &open.verb);
+        let concern = verb.and_then(|verb| liveness::with_concern(&self.run.plan, verb, node, self.at_ms));
+        let requests = requests.with_query(concern);
+        self.send(node, number, |caller| caller.perform(requests, repeats));
+    }
+}

@@ -1,0 +1,256 @@
+//! An in-memory disk behind the node's storage port, with injectable faults. A commit takes time and groups several
+//! batches. A crash keeps only a prefix of the pending writes. The disk uses tasks on its simulated host, never
+//! threads. With `sqlite = true`, nodes also read and write a [`SqliteDisk`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::replica::{RecoveredRows, Row, StoreVerifier, WriteId};
+use symbolon_core::testkit;
+use symbolon_engine::faults::{Commit, CommitOutcome, WriteQueue};
+use symbolon_server::runtime::ports::{AuditLog, AuditSearch, BoxFuture, Storage, Store, StoreError, StoreReport};
+use tokio::sync::{Notify, mpsc};
+
+use super::clock::true_ms;
+use super::host_state::HostState;
+use super::record::TraceEvent;
+use super::sqlite::SqliteDisk;
+use crate::history::WriteOutcome;
+use crate::modes::core_mode::ActiveMutant;
+use crate::modes::simulated::DiskContents;
+use crate::plan::{KeyedRng, Range};
+
+const DISK_STREAM: u64 = 200;
+const CRASH_STREAM: u64 = 201;
+/// The mutant that loses writes drops one in this many.
+const LOST_WRITES: u64 = 10;
+pub(super) const TEAR_STREAM: u64 = 203;
+
+/// A disk, and the batches that are on their way to it.
+#[derive(Default)]
+pub(super) struct TurmoilDisk {
+    pub stored: DiskContents,
+    pub writes: WriteQueue<(WriteId, Vec<Row>)>,
+    /// Counts how often the disk was opened. Writes from an earlier opening are ignored.
+    opened: u64,
+    idle: Arc<Notify>,
+    /// Counts writes, so that the mutant can drop some of them.
+    write_count: u64,
+    commit: Range,
+    /// The number of commits that have failed.
+    pub failures: u64,
+    /// True while the node is paused, so that nothing becomes durable.
+    pub is_paused: bool,
+    mutant: Option<ActiveMutant>,
+    sqlite: Option<SqliteDisk>,
+}
+
+impl TurmoilDisk {
+    /// Creates an empty disk with an optional mutant.
+    pub(super) fn new(commit: Range, mutant: Option<ActiveMutant>, sqlite: Option<SqliteDisk>) -> TurmoilDisk {
+        TurmoilDisk { commit, mutant, sqlite, ..TurmoilDisk::default() }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.writes.is_idle()
+    }
+
+    /// The time between two integrity checks, which do nothing without SQLite.
+    pub(super) fn scrub_interval(&self) -> Duration {
+        Duration::from_secs(if self.sqlite.is_some() { 5 } else { 3600 })
+    }
+
+    /// Damages one stored row, and returns it.
+    pub(super) fn tear(&mut self, rng: KeyedRng) -> Option<Row> {
+        match &mut self.sqlite {
+            Some(sqlite) => sqlite.tear(&self.stored.rows, rng),
+            None => self.stored.tear(rng),
+        }
+    }
+
+    /// Makes a group of batches durable in one transaction.
+    fn store(&mut self, host: &HostState, at_ms: u64, group: impl IntoIterator<Item = (WriteId, Vec<Row>)>) {
+        let mut rows = Vec::new();
+        for (_, batch) in group {
+            let outcome = self.apply(&batch);
+            if self.sqlite.is_some() && matches!(outcome, WriteOutcome::Durable) {
+                rows.extend_from_slice(&batch);
+            }
+            host.record.add(at_ms, host.index, TraceEvent::WriteEnded(outcome));
+            host.record.add(at_ms, host.index, TraceEvent::Persisted(batch));
+        }
+        if let Some(sqlite) = self.sqlite.as_mut().filter(|_| !rows.is_empty()) {
+            sqlite.commit(&rows);
+        }
+    }
+
+    fn apply(&mut self, batch: &[Row]) -> WriteOutcome {
+        if self.mutant == Some(ActiveMutant::LoseWrites) {
+            self.write_count += 1;
+            if self.write_count.is_multiple_of(LOST_WRITES) {
+                return WriteOutcome::Lost;
+            }
+        }
+        self.stored.apply(batch.to_vec());
+        WriteOutcome::Durable
+    }
+}
+
+/// Applies a crash to the disk: a random prefix of the pending writes becomes durable, perhaps an empty one.
+pub(super) fn crash(host: &HostState, at_ms: u64) {
+    let incarnation = host.incarnation().number;
+    let mut disk = host.disk();
+    disk.opened += 1;
+    // Batches are atomic. The `tear-disk` step damages a stored row.
+    let crash = disk.writes.crash(host.rng.at_ms(at_ms).at(CRASH_STREAM).at(incarnation), 0);
+    disk.store(host, at_ms, crash.kept);
+    disk.sqlite.iter_mut().for_each(SqliteDisk::crash);
+}
+
+pub(super) struct MemoryStorage(pub Arc<HostState>);
+
+impl Storage for MemoryStorage {
+    fn open(
+        &self,
+        reports: mpsc::UnboundedSender<StoreReport>,
+    ) -> Result<(Box<dyn Store>, RecoveredRows), StoreError> {
+        let disk = &mut *self.0.disk();
+        disk.opened += 1;
+        disk.writes.reopen();
+        let recovered = match &mut disk.sqlite {
+            Some(sqlite) => {
+                sqlite.open(&disk.stored.rows, &StoreVerifier::new(self.0.crypto.clone(), self.0.keys()))?
+            }
+            None => disk.stored.recovered(),
+        };
+        let store = MemoryStore { place: self.0.clone(), opened: disk.opened, reports };
+        Ok((Box::new(store), recovered))
+    }
+
+    fn audit_log(&self) -> Result<Option<Box<dyn AuditLog>>, StoreError> {
+        self.0.disk().sqlite.as_ref().map_or(Ok(None), |sqlite| sqlite.storage.audit_log())
+    }
+
+    fn set_aside(&self) -> Result<String, StoreError> {
+        self.0.disk().sqlite.iter_mut().for_each(SqliteDisk::set_aside);
+        let kept = testkit::after_loss(&self.0.disk().stored.rows);
+        self.0.disk().stored.rows = kept;
+        let mut incarnation = self.0.incarnation();
+        incarnation.disk_replaced = true;
+        Ok("nowhere".into())
+    }
+
+    fn past(&self, past: &AuditSearch) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
+        self.0.disk().sqlite.as_ref().map_or(Ok(Vec::new()), |sqlite| sqlite.storage.past(past))
+    }
+}
+
+#[derive(Clone)]
+struct MemoryStore {
+    place: Arc<HostState>,
+    opened: u64,
+    reports: mpsc::UnboundedSender<StoreReport>,
+}
+
+impl Store for MemoryStore {
+    fn commit(&self, id: WriteId, batch: Vec<Row>) {
+        let (host, at_ms) = (&self.place, true_ms());
+        host.record.add(at_ms, host.index, TraceEvent::Secrets(host.source.take_secrets()));
+        host.record.add(at_ms, host.index, TraceEvent::Wrote(batch.clone()));
+        let mut disk = host.disk();
+        if disk.opened != self.opened {
+            return;
+        }
+        if disk.mutant == Some(ActiveMutant::SendBeforeDurable) {
+            self.reports.send(StoreReport::Written(id)).ok();
+        }
+        disk.writes.push((id, batch));
+        // A commit task runs until the queue is empty, so only the first pending write starts one.
+        if disk.writes.pending().len() == 1 {
+            tokio::spawn(self.clone().keep_committing());
+        }
+    }
+
+    fn note(&self, row: Row) {
+        let mut disk = self.place.disk();
+        let is_writable = disk.opened == self.opened && !disk.writes.fails;
+        if is_writable && let Some(sqlite) = &mut disk.sqlite {
+            sqlite.note(row);
+        }
+    }
+
+    fn scrub(&self, auditor: StoreVerifier) {
+        self.place.disk().sqlite.iter_mut().for_each(|sqlite| sqlite.scrub(&auditor));
+        self.reports.send(StoreReport::Scrubbed { sound: true }).ok();
+    }
+
+    fn close(self: Box<Self>) -> BoxFuture<()> {
+        Box::pin(async move {
+            let idle = self.place.disk().idle.clone();
+            while self.is_busy() {
+                idle.notified().await;
+            }
+        })
+    }
+}
+
+impl MemoryStore {
+    fn is_busy(&self) -> bool {
+        let disk = self.place.disk();
+        disk.opened == self.opened && !disk.is_idle()
+    }
+
+    /// Commits groups until nothing waits.
+    async fn keep_committing(self) {
+        while let Some(commit) = self.begin() {
+            tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
+            while self.place.disk().is_paused {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            if !self.finish(commit.number) {
+                break;
+            }
+        }
+        self.place.disk().idle.notify_one();
+    }
+
+    /// Begins to commit all waiting batches. `None` if nothing waits.
+    fn begin(&self) -> Option<Commit> {
+        let mut disk = self.place.disk();
+        if disk.opened != self.opened {
+            return None;
+        }
+        let latency_ms = (disk.commit.min.ms(), disk.commit.max.ms());
+        disk.writes.begin_commit(self.place.rng.at_ms(true_ms()).at(DISK_STREAM), latency_ms)
+    }
+
+    /// Makes the batches of the current commit durable. Returns false if the disk failed; all writes are then ignored
+    /// until the disk is opened again.
+    fn finish(&self, commit: u64) -> bool {
+        let mut disk = self.place.disk();
+        if disk.opened != self.opened {
+            return false;
+        }
+        let group = match disk.writes.finish_commit(commit) {
+            Some(CommitOutcome::Durable(group)) => group,
+            Some(CommitOutcome::Failed(group)) => {
+                let rows: Vec<Row> = group.into_iter().flat_map(|(_, batch)| batch).collect();
+                disk.sqlite.iter_mut().for_each(|sqlite| sqlite.fail(&rows));
+                disk.failures += 1;
+                self.place.record.add(true_ms(), self.place.index, TraceEvent::WritesFailed);
+                disk.opened += 1;
+                self.reports.send(StoreReport::Failed("planned".into())).ok();
+                return false;
+            }
+            None => return false,
+        };
+        let last = group.last().map(|(id, _)| *id);
+        disk.store(&self.place, true_ms(), group);
+        if disk.mutant != Some(ActiveMutant::SendBeforeDurable)
+            && let Some(id) = last
+        {
+            self.reports.send(StoreReport::Written(id)).ok();
+        }
+        true
+    }
+}

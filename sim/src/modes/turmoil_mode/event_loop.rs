@@ -1,0 +1,410 @@
+//! The main loop of turmoil mode, with one host per node and one for all clients. Time advances in small steps, and
+//! the checks observe each step's events. The plan runs as in every simulated mode.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use symbolon_core::admin::PeerInfo;
+use symbolon_core::envelope::Cms;
+use symbolon_core::testkit::{self, pins};
+use symbolon_engine::Failure;
+use symbolon_engine::faults::{LinkFaults, Pause};
+use symbolon_engine::{RunMode, panics};
+use symbolon_server::runtime::node::NodeError;
+use turmoil::Sim;
+
+use super::byzantine::ForgeryReplies as Said;
+use super::caller::HttpCaller;
+use super::capture::{self, Traffic};
+use super::client_host::{self, CLIENT_HOST, ClientHost};
+use super::clock::{CALENDAR_START_MS, SKIPPED_MS};
+use super::gateway::ScriptTasks;
+use super::host;
+use super::host_state::HostState;
+use super::liveness::Liveness;
+use super::messages::MessageTracker;
+use super::network_faults::NetworkFaults;
+use super::record::{Entry, TraceEvent, TraceLog};
+use super::responses::{Inbox, Uptime};
+use super::sessions::SessionRegistry;
+use crate::checks::{DiskContinuity, Moment, Observation, PeerChannel};
+use crate::history::{FrameDecoder, Recorder};
+use crate::model::Batch;
+use crate::modes::mutant::ActiveMutant;
+use crate::modes::nodes::{FaultEnd, Nodes};
+use crate::modes::runner::{Run, SimulatedCluster, conditions, scheduler};
+use crate::modes::simulated::{self, EPOCH_MS};
+use crate::plan::{Plan, Start};
+
+/// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
+const TCP_CAPACITY: usize = 1024;
+/// In the history, what a node writes within this time after a call is shown as caused by that call.
+const CALL_MS: u64 = 200;
+/// The length of a step of time. In each step the hosts run one after the other, and what they send arrives in a later
+/// step.
+pub(super) const STEP_MS: u64 = 4;
+/// The longest run, in simulated time.
+const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
+/// The plan begins at this time at the latest, even if some node is not up yet.
+const BEGIN_MS: u64 = 1000;
+/// A process that gave up is restarted after this time.
+const RESPAWN_MS: u64 = 500;
+/// While all nodes are stopped, a wait of at least this length is skipped instead of simulated step by step.
+const SKIP_MS: u64 = 30_000;
+/// The number of frames in an exchange: a request and its reply.
+const FRAMES_PER_EXCHANGE: u64 = 2;
+
+/// The simulation, with the plan that runs in it.
+pub(super) struct TurmoilWorld {
+    pub run: Run,
+    pub mutant: Option<ActiveMutant>,
+    pub sim: Sim<'static>,
+    pub hosts: Vec<Arc<HostState>>,
+    pub network: Arc<NetworkFaults>,
+    pub register: Arc<SessionRegistry>,
+    pub record: Arc<TraceLog>,
+    messages: MessageTracker,
+    pub client_host: ClientHost,
+    pub callers: Vec<HttpCaller>,
+    pub answers: Inbox,
+    pub scripts: ScriptTasks,
+    /// The time at which the plan's current act continues.
+    pub wakes_ms: u64,
+    /// For each open call, the node that was called, and its incarnation at that time.
+    pub call_uptimes: BTreeMap<u64, (usize, Uptime)>,
+    pub forgery_replies: Said,
+    pub liveness: Liveness,
+    /// The number of the plan's calls that a node answered, with success or not.
+    pub answered: u64,
+    /// The number of frames that peers answered over a replica link, and not over HTTP.
+    pub linked: u64,
+    pub requests_sent: Vec<u64>,
+    pub cut: LinkFaults,
+    /// The pauses of each node. They queue no events, because turmoil delays the messages of a paused node.
+    pub pauses: Vec<Pause<()>>,
+    /// The link state last set in turmoil for each pair of nodes: whether their messages are held, and whether those in
+    /// each direction are lost.
+    links: BTreeMap<(usize, usize), [bool; 3]>,
+    pub at_ms: u64,
+    has_begun: bool,
+    /// The ends of faults, by their time and in the order in which they were scheduled.
+    pub ends: BTreeMap<(u64, u64), FaultEnd>,
+    pub scheduled: u64,
+    /// Processes that gave up, each with its incarnation, and the time at which a supervisor restarts it.
+    respawns: BTreeMap<usize, (u64, u64)>,
+}
+
+impl TurmoilWorld {
+    /// Creates the simulation for a plan, with an optional mutant. No node or step has started yet.
+    ///
+    /// With `RunMode::WithHistory`, it records the trace's steps as well as a history.
+    pub(super) fn new(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> TurmoilWorld {
+        SKIPPED_MS.set(0);
+        CALENDAR_START_MS.set(EPOCH_MS);
+        capture::begin(None);
+        // Discards a panic of an earlier run on this thread.
+        panics::take();
+        let reseed = if let RunMode::Reseeded(reseed) = run_mode { Some(reseed) } else { None };
+        let recording = matches!(run_mode, RunMode::WithHistory | RunMode::Stepwise);
+        let (record, register) =
+            (Arc::new(TraceLog::new(recording)), Arc::new(SessionRegistry::new(plan.nodes.clone())));
+        let network = Arc::new(NetworkFaults::new(plan, reseed));
+        let (mut sim, mut run) = (simulation(plan), Run::new(plan));
+        let host = |index| HostState::new(plan, index, record.clone(), register.clone(), mutant, reseed);
+        let mut hosts: Vec<HostState> = (0..plan.nodes.len()).map(host).collect();
+        hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
+        hosts.iter_mut().for_each(|host| host.tally = run.tally.clone());
+        let crypto = hosts[0].crypto.clone();
+        let configs = hosts.iter_mut().map(|host| (host.keys().node(), &mut host.config));
+        simulated::install_cluster_key(plan, &crypto, configs, &mut run.names);
+        let hosts: Vec<Arc<HostState>> = hosts.into_iter().map(Arc::new).collect();
+        hosts.iter().for_each(|host| register_host(&mut sim, host, &hosts, &network, (plan, mutant)));
+        let (desk, jobs) = ClientHost::new();
+        sim.host(CLIENT_HOST, move || client_host::run_jobs(jobs.clone()));
+        let liveness = Liveness::new(plan);
+        let caller = |(node, name): (usize, &String)| HttpCaller::new(liveness.monitor(node, client_host::api(name)));
+        let mut world = TurmoilWorld {
+            run,
+            mutant,
+            sim,
+            network,
+            register,
+            record,
+            messages: MessageTracker::default(),
+            client_host: desk,
+            callers: plan.nodes.iter().enumerate().map(caller).collect(),
+            liveness,
+            answers: Inbox::default(),
+            scripts: ScriptTasks::default(),
+            wakes_ms: 0,
+            call_uptimes: BTreeMap::new(),
+            forgery_replies: Said::default(),
+            answered: 0,
+            linked: 0,
+            requests_sent: vec![0; hosts.len()],
+            cut: LinkFaults::default(),
+            pauses: vec![Pause::default(); hosts.len()],
+            links: BTreeMap::new(),
+            at_ms: 0,
+            has_begun: false,
+            ends: BTreeMap::new(),
+            scheduled: 0,
+            respawns: BTreeMap::new(),
+            hosts,
+        };
+        if recording {
+            world.record_history();
+        }
+        (0..plan.nodes.len()).for_each(|node| world.report_secrets(node));
+        world
+    }
+
+    pub(super) fn record_history(&mut self) {
+        let ids = self.hosts.iter().map(|host| host.keys().node()).collect();
+        let mut recorder = Recorder::new(self.run.plan.nodes.clone(), ids, None);
+        recorder.set_attribution_window(CALL_MS);
+        let keys: Vec<_> = self.hosts.iter().map(|host| host.keys()).collect();
+        recorder.summarize_messages(FrameDecoder::new(Arc::new(Cms), &self.hosts[0].crypto, &keys));
+        self.messages = MessageTracker::new(self.hosts.iter().map(|host| self.sim.lookup(host.name())).collect());
+        capture::begin(Some(&self.record));
+        self.run.recorder = Some(Box::new(recorder));
+    }
+
+    /// Lets one step of time pass. Returns false once something has failed.
+    pub(super) fn advance(&mut self) -> bool {
+        while let Some(entry) = self.ends.first_entry().filter(|entry| entry.key().0 <= self.at_ms) {
+            let end = entry.remove();
+            conditions::around(self, |stage| end(stage));
+        }
+        if !self.run.healed && self.may_start_plan() {
+            scheduler::advance(self);
+        }
+        self.poll_scripts();
+        self.skip_downtime();
+        self.network.state().hosts.clone_from(&self.run.conditions.hosts);
+        let outcome = self.sim.step();
+        self.at_ms += STEP_MS;
+        // Tokio catches the panic of a task, and only passes it on to a caller that awaits the task.
+        if let Some(message) = panics::take() {
+            std::panic::resume_unwind(Box::new(message));
+        }
+        if let Err(problem) = outcome {
+            self.run.trouble.get_or_insert(problem.to_string());
+        }
+        self.process_events();
+        self.take_answers();
+        self.check_forgery_replies();
+        self.check_liveness();
+        self.respawn();
+        conditions::update(self);
+        self.run.is_passing()
+    }
+
+    /// Advances every clock to shortly before the next event, if the plan waits a long time while no node runs.
+    fn skip_downtime(&mut self) {
+        let next_ms = self.ends.keys().next().map_or(self.wakes_ms, |(at_ms, _)| self.wakes_ms.min(*at_ms));
+        let is_stopped = |host: &Arc<HostState>| !host.incarnation().runs;
+        let is_idle =
+            || self.call_uptimes.is_empty() && self.respawns.is_empty() && self.hosts.iter().all(is_stopped);
+        if next_ms >= self.at_ms + SKIP_MS && is_idle() {
+            // The last second is simulated, so the skip never passes the event.
+            let span_ms = ((next_ms - self.at_ms) / 1000 - 1) * 1000;
+            SKIPPED_MS.set(SKIPPED_MS.get() + span_ms);
+            self.at_ms += span_ms;
+        }
+    }
+
+    /// Whether the plan has begun. It begins once all nodes that run from the beginning are up, or their time for that
+    /// is over.
+    fn may_start_plan(&mut self) -> bool {
+        let is_up = |node: usize| self.incarnation(node) == 0 || self.runs(node);
+        self.has_begun |= self.at_ms >= BEGIN_MS || (0..self.hosts.len()).all(is_up);
+        self.has_begun
+    }
+
+    /// Restarts processes that exited with an error, as a supervisor would. A node that stopped because it has a
+    /// clone stays down, since a supervisor cannot know which of the two should continue.
+    fn respawn(&mut self) {
+        for node in 0..self.hosts.len() {
+            let why = self.hosts[node].incarnation().exit_error.take();
+            if why.is_some_and(|why| !matches!(why, NodeError::Superseded)) {
+                self.respawns.insert(node, (self.incarnation(node), self.at_ms + RESPAWN_MS));
+            }
+        }
+        let due: Vec<_> =
+            self.respawns.iter().filter(|(_, (_, at_ms))| *at_ms <= self.at_ms).map(|(n, i)| (*n, i.0)).collect();
+        for (node, incarnation) in due {
+            self.respawns.remove(&node);
+            if self.incarnation(node) == incarnation {
+                self.start(node);
+            }
+        }
+    }
+
+    /// Records something in the history, if there is one.
+    pub(super) fn with_recorder(&mut self, record: impl FnOnce(&mut Recorder)) {
+        if let Some(recorder) = self.recorder() {
+            record(recorder);
+        }
+    }
+
+    /// Reports to the checks which link secrets a node has.
+    pub(super) fn report_secrets(&mut self, node: usize) {
+        let keyring = &self.hosts[node].keyring;
+        if keyring.has_port() {
+            let known = keyring.secret_state();
+            self.see(node, &Observation::Entrusted(known));
+        }
+    }
+
+    fn process_events(&mut self) {
+        for Entry { at_ms, node, what } in self.record.take() {
+            if let TraceEvent::StorageViolation(what) = what {
+                self.run.checks.fail(Failure { check: "storage", at_ms: self.at_ms, node: Some(node), what });
+                continue;
+            }
+            if let Some(recorder) = self.run.recorder.as_deref_mut() {
+                record_event(recorder, at_ms, node, &what);
+                self.messages.observe(recorder, at_ms, node, &what);
+            }
+            if matches!(what, TraceEvent::Traffic(_)) {
+                continue;
+            }
+            self.liveness.observe(at_ms, node, &what);
+            let observation = match &what {
+                TraceEvent::Booted { view, disk } => Observation::Booted { view, disk: *disk },
+                TraceEvent::Ended => Observation::Ended,
+                TraceEvent::WriteEnded(_)
+                | TraceEvent::WritesFailed
+                | TraceEvent::Torn(_)
+                | TraceEvent::Traffic(_) => continue,
+                TraceEvent::StorageViolation(_) => continue,
+                TraceEvent::Wrote(rows) => {
+                    let host = &self.hosts[node];
+                    Observation::Wrote(Batch::new(rows, &host.keys(), &host.crypto))
+                }
+                TraceEvent::Persisted(rows) => Observation::Landed(rows),
+                TraceEvent::Published { before, after, wall } => {
+                    let waiting = self.run.open.values_mut().filter(|open| open.node == node);
+                    waiting.for_each(|open| open.later.push(after.clone()));
+                    Observation::Published { before, after, wall: *wall }
+                }
+                TraceEvent::Sent(frame) => {
+                    self.requests_sent[node] += 1;
+                    Observation::Sent(frame)
+                }
+                TraceEvent::Returned(frame) => {
+                    self.run.counts.delivered += FRAMES_PER_EXCHANGE;
+                    Observation::Sent(frame)
+                }
+                TraceEvent::Query(frame) => Observation::Sent(frame),
+                TraceEvent::Refused => {
+                    self.run.counts.delivered += FRAMES_PER_EXCHANGE;
+                    continue;
+                }
+                TraceEvent::Logged(fact) => Observation::Noted(fact),
+                TraceEvent::Admitted { from, asked_ms, way } => {
+                    self.linked += u64::from(*way == PeerChannel::Link);
+                    Observation::LetIn { from: *from, asked_ms: *asked_ms, way: *way }
+                }
+                TraceEvent::Secrets(secrets) => Observation::Secrets(secrets),
+                TraceEvent::LogoutSent { app, token } => Observation::Told { app, token },
+            };
+            self.run.counts.events += 1;
+            self.run.cover(at_ms, node, &observation, &self.cut);
+            self.run.checks.see(Moment { at_ms, node, plan: &self.run.plan }, &observation);
+        }
+    }
+
+    /// Applies changed links to turmoil. In turmoil a link is either held or cut, so cuts are applied last.
+    pub(super) fn sync_links(&mut self) {
+        for one in 0..self.hosts.len() {
+            for other in one + 1..self.hosts.len() {
+                let holds = self.pauses[one].is_paused() || self.pauses[other].is_paused();
+                let wanted = [holds, self.cut.has((one, other)), self.cut.has((other, one))];
+                let before = self.links.insert((one, other), wanted).unwrap_or_default();
+                if before == wanted {
+                    continue;
+                }
+                for (link, is_cut) in [((one, other), wanted[1]), ((other, one), wanted[2])] {
+                    capture::emit_at(self.at_ms, Traffic::LinkChanged { link, is_cut });
+                }
+                let (one, other) = (self.hosts[one].name(), self.hosts[other].name());
+                match before[0] {
+                    true => self.sim.release(one, other),
+                    false => self.sim.repair(one, other),
+                }
+                if wanted[0] {
+                    self.sim.hold(one, other);
+                }
+                if wanted[1] {
+                    self.sim.partition_oneway(one, other);
+                }
+                if wanted[2] {
+                    self.sim.partition_oneway(other, one);
+                }
+            }
+        }
+    }
+}
+
+fn simulation(plan: &Plan) -> Sim<'static> {
+    turmoil::Builder::new()
+        .epoch(UNIX_EPOCH + Duration::from_millis(EPOCH_MS))
+        .rng_seed(plan.seed)
+        .simulation_duration(MAX_RUN)
+        .tick_duration(Duration::from_millis(STEP_MS))
+        .min_message_latency(plan.weather.latency.min.0)
+        .max_message_latency(plan.weather.latency.max.0)
+        .tcp_capacity(TCP_CAPACITY)
+        .build()
+}
+
+/// Registers a node's host with the simulation. Its peers are pinned unless the plan starts unpinned.
+fn register_host(
+    sim: &mut Sim<'static>,
+    host: &Arc<HostState>,
+    hosts: &[Arc<HostState>],
+    network: &Arc<NetworkFaults>,
+    (plan, mutant): (&Plan, Option<ActiveMutant>),
+) {
+    let is_known = |other: usize| plan.invites(other) || mutant == Some(ActiveMutant::PinStrangers);
+    // A newcomer and the members learn of each other through the join, not from an operator.
+    let are_founders = |other: usize| !plan.is_newcomer(host.index) && !plan.is_newcomer(other);
+    let is_peer =
+        |other: &&Arc<HostState>| other.index != host.index && is_known(other.index) && are_founders(other.index);
+    let peers: Arc<[PeerInfo]> = match plan.start {
+        Start::Cluster | Start::Acquainted => {
+            let peers = hosts.iter().filter(is_peer);
+            peers.map(|other| testkit::peer(&other.keys(), &other.config)).collect()
+        }
+        Start::Strangers => Arc::default(),
+    };
+    if plan.start == Start::Acquainted {
+        host.disk().stored.rows = pins(peers.iter().cloned());
+    }
+    if plan.starts_first(host.index) {
+        let mut incarnation = host.incarnation();
+        (incarnation.number, incarnation.runs) = (1, true);
+    }
+    let (host, network) = (host.clone(), network.clone());
+    let name = host.name().to_owned();
+    sim.host(name, move || host::run_incarnation(host.clone(), network.clone(), peers.clone(), mutant));
+}
+
+/// Records what happened at a node in the history. [`MessageTracker`] records the messages.
+fn record_event(recorder: &mut Recorder, at_ms: u64, node: usize, what: &TraceEvent) {
+    recorder.at(at_ms);
+    match what {
+        TraceEvent::Booted { view, disk } => recorder.up(node, view, *disk == DiskContinuity::Kept),
+        TraceEvent::Ended => recorder.down(node),
+        TraceEvent::Wrote(rows) => recorder.wrote(node, rows),
+        TraceEvent::WriteEnded(outcome) => recorder.write_ended(node, *outcome),
+        TraceEvent::WritesFailed => recorder.writes_failed(node),
+        TraceEvent::Torn(row) => recorder.row_torn(node, row),
+        TraceEvent::Published { after, .. } => recorder.published(node, after),
+        TraceEvent::Logged(fact) => recorder.fact(node, fact),
+        _ => {}
+    }
+}

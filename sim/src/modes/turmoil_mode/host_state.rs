@@ -1,0 +1,146 @@
+//! The state of one host in turmoil mode: identity, disk, clock and incarnation. The node's simulated ports share it.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use symbolon_core::config::Config;
+use symbolon_core::crypto::Crypto;
+use symbolon_core::replica::IdentityKeys;
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_engine::Reseed;
+use symbolon_server::cluster::link::Links;
+use symbolon_server::config::Settings;
+use symbolon_server::runtime::handle::Handle;
+use symbolon_server::runtime::node::NodeError;
+use tokio::sync::watch;
+
+use super::disk::TurmoilDisk;
+use super::external::ExternalServices;
+use super::keyring::Keyring;
+use super::record::TraceLog;
+use super::rng::ReseedableRng;
+use super::sessions::{self, SessionRegistry};
+use super::sqlite::SqliteDisk;
+use super::{config_file, crypto};
+use crate::coverage::Tally;
+use crate::modes::core_mode::{self, crypto::SeededRandom};
+use crate::modes::mutant::ActiveMutant;
+use crate::modes::outages::AppOutages;
+use crate::modes::simulated::{self, Clock};
+use crate::plan::{KeyedRng, Plan};
+
+pub(super) struct HostState {
+    pub index: usize,
+    pub config: Arc<Config>,
+    pub settings: Option<Settings>,
+    pub crypto: Crypto,
+    pub source: Arc<SeededRandom>,
+    pub rng: ReseedableRng,
+    pub record: Arc<TraceLog>,
+    pub register: Arc<SessionRegistry>,
+    pub keyring: Keyring,
+    pub app_outages: AppOutages,
+    pub tally: Tally,
+    pub outside: Arc<ExternalServices>,
+    /// Whether the node has a mail server and a directory, which scripts and the mixed workload need.
+    pub has_services: bool,
+    keys: Mutex<IdentityKeys>,
+    disk: Mutex<TurmoilDisk>,
+    clock: Mutex<Clock>,
+    incarnation: Mutex<RunningNode>,
+}
+
+#[derive(Default)]
+pub(super) struct RunningNode {
+    /// The number of the incarnation. Anything that belongs to an earlier one is ignored.
+    pub number: u64,
+    pub runs: bool,
+    /// The handle to the node's replica, while the node runs.
+    pub handle: Option<Handle>,
+    /// The node's replica links, if the plan has a port for them.
+    pub links: Option<Arc<Links>>,
+    pub stopper: Option<watch::Sender<bool>>,
+    pub is_stopping: bool,
+    pub view: Option<Arc<View>>,
+    /// When the node's replica was booted last, by its own clock.
+    pub began: Wall,
+    /// The reason why the node's process ended by itself, if it did.
+    pub exit_error: Option<NodeError>,
+    /// The configuration of a newcomer, with the cluster file that it received when it joined.
+    pub joined_config: Option<Arc<Config>>,
+    /// Whether the file that names the cluster key is missing.
+    pub lacks_cluster_key: bool,
+    /// Whether the node's disk was replaced since its last incarnation.
+    pub disk_replaced: bool,
+}
+
+impl HostState {
+    pub(super) fn new(
+        plan: &Plan,
+        index: usize,
+        record: Arc<TraceLog>,
+        register: Arc<SessionRegistry>,
+        mutant: Option<ActiveMutant>,
+        reseed: Option<Reseed>,
+    ) -> HostState {
+        let rng = KeyedRng::of(plan.seed, 500).at(index as u64);
+        let source = Arc::new(SeededRandom::new(rng.at(100).word()));
+        let crypto = match plan.real_cryptography {
+            true => crypto::crypto(source.clone()),
+            false => core_mode::crypto::crypto(source.clone()),
+        };
+        let (keyring, mut config) = (Keyring::new(plan.link, index), simulated::config(plan, index, "whole", "http"));
+        if keyring.has_port() {
+            config.link_address = sessions::address(&config.name);
+        }
+        let settings = plan.has_workload().then(|| config_file::read(&config.name, &[]));
+        if let Some(settings) = &settings {
+            config = config_file::apply(settings, config);
+        }
+        let sqlite = plan.sqlite.then(|| SqliteDisk::new(index, record.clone()));
+        HostState {
+            index,
+            config: Arc::new(config),
+            settings,
+            keys: Mutex::new(IdentityKeys::generate(&crypto)),
+            crypto,
+            source,
+            rng: ReseedableRng { rng, reseed },
+            record,
+            register,
+            keyring,
+            tally: Tally::default(),
+            app_outages: AppOutages::default(),
+            outside: Arc::new(ExternalServices::new(plan)),
+            has_services: plan.has_errands() || plan.has_workload(),
+            disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, mutant, sqlite)),
+            clock: Mutex::new(Clock::new(plan, index)),
+            incarnation: Mutex::default(),
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.config.name
+    }
+
+    pub(super) fn keys(&self) -> IdentityKeys {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Gives the node another identity, from its next incarnation on.
+    pub(super) fn set_identity(&self, keys: IdentityKeys) {
+        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = keys;
+    }
+
+    pub(super) fn disk(&self) -> MutexGuard<'_, TurmoilDisk> {
+        self.disk.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn clock(&self) -> MutexGuard<'_, Clock> {
+        self.clock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn incarnation(&self) -> MutexGuard<'_, RunningNode> {
+        self.incarnation.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,137 @@
+//! Compares what nodes report about themselves over HTTP with the injected faults: write receipts, `/readyz`, and
+//! every response with a 5xx status. The rules are those of the manual, and each kind of report has a file of its own.
+
+mod faults;
+mod period;
+mod readiness;
+mod receipts;
+mod timeline;
+mod unavailable;
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::Value;
+
+use self::faults::ClusterFaults;
+use self::readiness::Poller;
+pub(super) use self::receipts::with_concern;
+use self::timeline::Timeline;
+use super::clock::true_ms;
+use super::event_loop::TurmoilWorld;
+use super::record::TraceEvent;
+use crate::checks::Failure;
+use crate::modes::client::api::Api;
+use crate::modes::client::http::{HttpRequest, Reply, TimeoutError};
+use crate::plan::Plan;
+
+/// The names of the checks, as failures report them.
+const READINESS: &str = "readiness";
+const AVAILABILITY: &str = "availability";
+const RECEIPTS: &str = "receipts";
+
+/// The state of the liveness checks in one run.
+pub(super) struct Liveness {
+    nodes: Vec<Timeline>,
+    pollers: Vec<Poller>,
+    faults: ClusterFaults,
+    /// The requests that have ended and have not been checked yet.
+    ended: Arc<Mutex<Vec<Exchange>>>,
+}
+
+/// A caller's request to a node, with its outcome. Times are true times at the caller.
+struct Exchange {
+    node: usize,
+    asked_ms: u64,
+    answered_ms: u64,
+    request: HttpRequest,
+    /// `None` if the connection failed or the request timed out.
+    reply: Option<Reply>,
+    timed_out: bool,
+}
+
+impl Exchange {
+    /// The path of the request without its query.
+    fn route(&self) -> &str {
+        self.request.path.split('?').next().unwrap_or_default()
+    }
+
+    /// The method and the path, for failure messages. The path is cut before any ID or secret.
+    fn title(&self) -> String {
+        let segments = if self.route().starts_with("/api/") { 4 } else { 3 };
+        let route: Vec<&str> = self.route().split('/').take(segments).collect();
+        format!("{} {}", self.request.method, route.join("/"))
+    }
+}
+
+/// The body of a response as JSON, or null if it is not JSON.
+fn json(reply: &Reply) -> Value {
+    serde_json::from_slice(&reply.body).unwrap_or_default()
+}
+
+impl Liveness {
+    pub(super) fn new(plan: &Plan) -> Liveness {
+        Liveness {
+            nodes: plan.nodes.iter().map(|_| Timeline::default()).collect(),
+            pollers: plan.nodes.iter().map(|_| Poller::default()).collect(),
+            faults: ClusterFaults::new(plan),
+            ended: Arc::default(),
+        }
+    }
+
+    /// Makes every request of this client to `node` subject to the checks.
+    pub(super) fn monitor(&self, node: usize, api: Api) -> Api {
+        let ended = self.ended.clone();
+        api.with_observer(Arc::new(move |request: &HttpRequest, outcome: &Result<Reply>, took: Duration| {
+            let answered_ms = true_ms();
+            ended.lock().unwrap_or_else(PoisonError::into_inner).push(Exchange {
+                node,
+                asked_ms: answered_ms.saturating_sub(took.as_millis() as u64),
+                answered_ms,
+                request: request.clone(),
+                reply: outcome.as_ref().ok().cloned(),
+                timed_out: outcome.as_ref().is_err_and(|error| error.is::<TimeoutError>()),
+            });
+        }))
+    }
+
+    pub(super) fn has_failed_disk(&self, node: usize) -> bool {
+        self.nodes[node].disk_failed.is_active()
+    }
+
+    /// Records an event of a node.
+    pub(super) fn observe(&mut self, at_ms: u64, node: usize, event: &TraceEvent) {
+        self.nodes[node].observe(at_ms, event);
+    }
+}
+
+impl TurmoilWorld {
+    /// Runs the liveness checks on the step of time that has just passed. The events of that step must have been
+    /// observed before.
+    pub(super) fn check_liveness(&mut self) {
+        faults::sample(self);
+        for node in 0..self.hosts.len() {
+            self.report(READINESS, node, readiness::check_node(self, node));
+            self.report(AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
+            self.liveness.nodes[node].unavailable_peers.clear();
+        }
+        let ended = std::mem::take(&mut *self.liveness.ended.lock().unwrap_or_else(PoisonError::into_inner));
+        for exchange in ended {
+            let node = exchange.node;
+            self.liveness.nodes[node].count_lookup(&exchange);
+            self.report(READINESS, node, readiness::check_exchange(self, &exchange));
+            self.report(AVAILABILITY, node, unavailable::check(self, &exchange));
+            self.report(RECEIPTS, node, receipts::check(self, &exchange));
+        }
+        readiness::poll(self);
+    }
+
+    /// Reports the failure of a check. Its message continues a sentence that begins with the node's name.
+    fn report(&mut self, check: &'static str, node: usize, outcome: Result<()>) {
+        if let Err(problem) = outcome {
+            let what = format!("{} {problem}", self.run.plan.nodes[node]);
+            self.run.checks.fail(Failure { check, at_ms: self.at_ms, node: Some(node), what });
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! The check `receipts`: a change that asks to wait for peers gets a true receipt. Each peer that it names has the
+//! change on its disk, and the node waits until enough peers have it or the timeout is over, but no longer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use serde::Deserialize;
+use symbolon_core::replica::{Row, Table};
+use symbolon_core::wire::audit::AuditEntry;
+use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_core::wire::row;
+
+use super::super::event_loop::{STEP_MS, TurmoilWorld};
+use super::Exchange;
+use super::period::TOLERANCE_MS;
+use crate::plan::action::MAX_DISK_DELAY;
+use crate::plan::{KeyedRng, Plan, StepAction};
+
+/// The purpose of the random draws for write concerns.
+const CONCERN: u64 = 70;
+/// The query that the CLI sends unless the operator gives `--wait`.
+const CLI_DEFAULT: &str = "wait=all&timeout_ms=500";
+/// The timeouts that callers choose. The longest leaves a slow disk time to commit before the caller gives up.
+const TIMEOUTS_MS: [u64; 4] = [20, 300, 1000, 2400];
+/// The time that a request may spend in lookups at peers before its change is made: three of 400 ms.
+const LOOKUPS_MS: u64 = 1200;
+/// The time that one request to leave may spend on handing over the audit log, before its timeout begins.
+const HANDOVER_MS: u64 = 9000;
+/// The length of the kind and the ID with which the row key of an expiring entry begins.
+const ENTRY_ID_BYTES: usize = 17;
+
+/// The query with a write concern that a step sends now, if it sends one.
+pub(in super::super) fn with_concern(plan: &Plan, verb: &StepAction, node: usize, at_ms: u64) -> Option<String> {
+    let chance = KeyedRng::of(plan.seed, CONCERN).at(at_ms).at(node as u64);
+    // The routes that create password links and node invitations return no receipt.
+    if matches!(verb, StepAction::Invite(_) | StepAction::Reset(_) | StepAction::InviteNode(_))
+        || !chance.permille(plan.callers.wait_permille)
+    {
+        return None;
+    }
+    let holders = match chance.at(0).below(6) {
+        0 => return Some(CLI_DEFAULT.into()),
+        1 => "all".into(),
+        2 => "majority".into(),
+        // The greatest number is one more than the node has peers.
+        _ => chance.at(1).between(1, plan.nodes.len() as u64).to_string(),
+    };
+    let timeout_ms = TIMEOUTS_MS[chance.at(2).below(TIMEOUTS_MS.len() as u64) as usize];
+    Some(format!("wait={holders}&timeout_ms={timeout_ms}"))
+}
+
+/// A durable write that contains a caller's change, recognized by its line in the audit log.
+pub(super) struct Change {
+    at_ms: u64,
+    /// Whether the change is to cells. Otherwise it is to expiring entries, or to the node's own record.
+    has_cells: bool,
+    /// The version vector entries, expiring entries and replicated audit entries of the write.
+    rows: Vec<Row>,
+}
+
+impl Change {
+    pub(super) fn of(rows: &[Row], at_ms: u64) -> Option<Change> {
+        let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_deref());
+        let mut lines = lines.filter_map(|line| serde_json::from_slice::<AuditEntry>(line).ok());
+        let line = lines.find(|line| line.node.is_none() && line.refused.is_none())?;
+        let is_kept = |row: &&Row| match (row.table, &row.value) {
+            (Table::Audit, Some(line)) => AuditKey::of(0, line).is_some(),
+            (table, value) => matches!(table, Table::Marks | Table::Expiring) && value.is_some(),
+        };
+        Some(Change {
+            at_ms,
+            has_cells: !line.entries.is_empty(),
+            rows: rows.iter().filter(is_kept).cloned().collect(),
+        })
+    }
+
+    /// Whether the disk of `peer` contains this change of `author`.
+    fn is_stored(&self, world: &TurmoilWorld, author: usize, peer: usize) -> bool {
+        let (faults, place) = (&world.liveness.faults, &world.hosts[peer]);
+        let are_current = [author, peer].into_iter().all(|node| world.run.plan.replicates_audit_log(node));
+        let (author, disk) = (world.hosts[author].keys().node(), place.disk());
+        let sequence = |value: &[u8]| row::read_mark(value).ok().map(|(sequence, _)| sequence);
+        self.rows.iter().all(|written| match written.table {
+            Table::Marks if self.has_cells && row::read_mark_key(&written.key).is_ok_and(|id| id.node == author) => {
+                // A row that cannot be read was torn after the peer had stored it.
+                let is_covered = |stored| Some(stored) >= written.value.as_deref().and_then(sequence);
+                let stored = disk.stored.rows.get(&(Table::Marks, written.key.clone()));
+                stored.is_some_and(|stored| sequence(stored).is_none_or(is_covered))
+            }
+            // Wrong clocks make entries expire, and later statements about members replace earlier ones.
+            Table::Expiring if !self.has_cells && !faults.clock && !faults.membership => {
+                let id = &written.key[..ENTRY_ID_BYTES];
+                let next = disk.stored.rows.range((Table::Expiring, id.to_vec())..).next();
+                next.is_some_and(|((table, key), _)| *table == Table::Expiring && key.starts_with(id))
+                    || place.config.without.entries.contains(&id[0])
+            }
+            Table::Audit if are_current => disk.stored.rows.contains_key(&(Table::Audit, written.key.clone())),
+            _ => true,
+        })
+    }
+}
+
+#[derive(Deserialize)]
+struct Receipt {
+    changed: bool,
+    held_by: Vec<String>,
+    peers: usize,
+    concern_met: bool,
+    audit_log: Option<String>,
+}
+
+/// Checks the successful response to a request with a write concern.
+pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
+    let Some(reply) = exchange.reply.as_ref().filter(|reply| reply.status.is_success()) else { return Ok(()) };
+    let query = exchange.request.path.split_once('?').filter(|(route, _)| route.starts_with("/api/admin/"));
+    let Some((_, query)) = query else { return Ok(()) };
+    let parameters: BTreeMap<&str, &str> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
+    let timeout_ms = parameters.get("timeout_ms").and_then(|timeout| timeout.parse().ok());
+    let (Some(wait), Some(timeout_ms)) = (parameters.get("wait"), timeout_ms) else { return Ok(()) };
+    let checked = serde_json::from_slice(&reply.body).ok().context("without a receipt").and_then(|receipt| {
+        check_holders(world, exchange, &receipt)?;
+        // An unfinished handover has changed nothing yet, and the caller repeats the request.
+        if receipt.audit_log.as_deref() == Some("in_progress") {
+            ensure!(!receipt.changed, "with a change before the end of the handover");
+            return Ok(());
+        }
+        check_counts(world, exchange, &receipt, wait)?;
+        check_time(world, exchange, &receipt, timeout_ms)
+    });
+    checked.map_err(|problem| anyhow!("answered {}?{query} {problem}", exchange.title()))
+}
+
+/// The node and every peer that the receipt names have stored the change.
+fn check_holders(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt) -> Result<()> {
+    let (node, asked_ms, nodes) = (exchange.node, exchange.asked_ms, &world.liveness.nodes);
+    // Requests may be concurrent, so the change of this one is any of those that became durable meanwhile.
+    let changes = || nodes[node].changes.iter().rev().take_while(|change| change.at_ms + TOLERANCE_MS >= asked_ms);
+    ensure!(!receipt.changed || changes().next().is_some(), "with a receipt for a change that is not on its disk");
+    let distinct: BTreeSet<&String> = receipt.held_by.iter().collect();
+    ensure!(distinct.len() == receipt.held_by.len(), "with a receipt that names a peer twice");
+    // A hostile member may acknowledge anything, and a clone shares its ID with another node.
+    if world.liveness.faults.hostile {
+        return Ok(());
+    }
+    for id in distinct {
+        let peer = (0..nodes.len()).find(|peer| *peer != node && world.hosts[*peer].keys().node().to_string() == *id);
+        let peer = peer.context("with a receipt that names a node which is not its peer")?;
+        let may_be_lost = nodes[peer].data_loss.overlaps(asked_ms) || nodes[node].superseded.overlaps(asked_ms);
+        ensure!(
+            !receipt.changed || may_be_lost || changes().any(|change| change.is_stored(world, node, peer)),
+            "with a receipt that names {}, whose disk does not contain the change",
+            world.run.plan.nodes[peer]
+        );
+    }
+    Ok(())
+}
+
+/// The number of peers is right, and `concern_met` is true exactly if enough of them are named.
+fn check_counts(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt, wait: &str) -> Result<()> {
+    let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
+    let (held, peers) = (receipt.held_by.len(), receipt.peers);
+    // A write that is under way or was lost may have changed the node's peers.
+    let changes = [timeline.peers_changed, timeline.down, timeline.disk_failed];
+    let is_stable = !changes.iter().any(|it| it.overlaps(asked_ms)) && world.hosts[exchange.node].disk().is_idle();
+    if let Some(view) = timeline.view.as_ref().filter(|_| is_stable) {
+        ensure!(peers == view.pinned.len(), "with a receipt that counts {peers} of its {} peers", view.pinned.len());
+    }
+    let is_met = match (wait.parse::<usize>(), wait) {
+        (Ok(wanted), _) => held >= wanted,
+        _ if !is_stable => return Ok(()),
+        (_, "majority") => 2 * (held + 1) > peers + 1,
+        _ => held == peers,
+    };
+    ensure!(receipt.concern_met == is_met, "with `concern_met: {}` for {held} of {peers} peers", receipt.concern_met);
+    Ok(())
+}
+
+/// The node gave up neither before the timeout nor long after it.
+fn check_time(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt, timeout_ms: u64) -> Result<()> {
+    let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
+    let (took_ms, weather) = (exchange.answered_ms - asked_ms, &world.run.plan.weather);
+    // A node whose replica ends answers at once, with the peers that it has so far.
+    let has_ended = [timeline.disk_failed, timeline.superseded, timeline.down].iter().any(|it| it.overlaps(asked_ms));
+    let has_waited = receipt.concern_met || receipt.peers == 0 || took_ms + TOLERANCE_MS >= timeout_ms;
+    ensure!(has_waited || has_ended, "after only {took_ms} ms, although too few peers had the change");
+    let is_delayed = timeline.paused.overlaps(asked_ms)
+        || timeline.slow_disk.overlaps(asked_ms.saturating_sub(MAX_DISK_DELAY.ms()));
+    // A message arrives only at the beginning of a step.
+    let latest_ms = timeout_ms + LOOKUPS_MS + 6 * (weather.latency.max.ms() + STEP_MS + weather.commit.max.ms());
+    let handover_ms = if receipt.audit_log.is_some() { HANDOVER_MS } else { 0 };
+    ensure!(took_ms <= latest_ms + handover_ms || is_delayed, "after {took_ms} ms, long after the timeout");
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! The check `availability`: every 503 has a cause among the injected faults, and no other 5xx status occurs.
+//!
+//! Faults of the network or of other nodes explain only the few responses that depend on peers, because any node serves
+//! alone. A node that is not ready still introspects tokens, unless it knows that it is missing changes.
+
+use anyhow::{Result, bail, ensure};
+use hyper::StatusCode;
+use hyper::header::RETRY_AFTER;
+use symbolon_core::oauth::{ClientRequest, Form, Introspect};
+use symbolon_core::request::{Unavailable, try_from_view};
+
+use super::super::event_loop::TurmoilWorld;
+use super::period::TOLERANCE_MS;
+use super::timeline::Timeline;
+use super::{Exchange, json};
+use crate::modes::SimulatedCluster;
+use crate::modes::client::api::SYNC;
+use crate::modes::client::http::Reply;
+
+/// The error codes of a 503 in OAuth and in the node's own API.
+const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];
+/// The reasons for which a node does not know which tokens were revoked, and therefore introspects none.
+const STALE: [&str; 6] = ["starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
+/// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
+/// and a commit together take at most this long.
+const FAST_MS: u64 = 10;
+/// The times in a token are whole seconds, so samples at this interval cannot miss its period of validity.
+const SAMPLE_MS: usize = 1000;
+
+/// Checks a response with a 5xx status.
+pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
+    let Some(reply) = exchange.reply.as_ref().filter(|reply| reply.status.is_server_error()) else { return Ok(()) };
+    if exchange.route() == "/readyz" {
+        return Ok(());
+    }
+    let (timeline, body) = (&world.liveness.nodes[exchange.node], json(reply));
+    let detail = body["error_description"].as_str().or(body["message"].as_str());
+    let detail = detail.map_or_else(String::new, |detail| format!(" ({detail})"));
+    let answer = format!("answered {} with {}{detail}", exchange.title(), reply.status.as_u16());
+    ensure!(reply.status == StatusCode::SERVICE_UNAVAILABLE, "{answer}");
+    if exchange.route() == SYNC {
+        ensure!(rejects_frames(timeline, exchange.asked_ms), "{answer}, although its disk works");
+        return Ok(());
+    }
+    if exchange.route() == "/introspect" && has_stored_answer(world, exchange) {
+        bail!("{answer} after its disk failed, although it could have responded from stored data");
+    }
+    let is_explained = has_local_cause(world, exchange) || has_remote_cause(world, exchange, reply);
+    ensure!(is_explained, "{answer}, which no injected fault explains");
+    if body.is_object() {
+        let code = body["error"].as_str().unwrap_or_default();
+        ensure!(ERROR_CODES.contains(&code), "{answer} and the error code `{code}`");
+        let retry_s = reply.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<u32>().ok());
+        ensure!(retry_s.is_some(), "{answer}, without a number of seconds in Retry-After");
+    }
+    Ok(())
+}
+
+/// Checks the 503 responses that this node received from its peers.
+pub(super) fn check_peer_refusals(world: &TurmoilWorld, node: usize) -> Result<()> {
+    let nodes = &world.liveness.nodes;
+    for id in &nodes[node].unavailable_peers {
+        let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.config().round_timeout.as_millis() as u64);
+        // A clone has the ID of another node.
+        let peers = || (0..nodes.len()).filter(|peer| world.hosts[*peer].keys().node() == *id);
+        if let Some(peer) = peers().next().filter(|_| !peers().any(|peer| rejects_frames(&nodes[peer], from_ms))) {
+            bail!("received 503 for a gossip round from {}, whose disk works", world.run.plan.nodes[peer]);
+        }
+    }
+    Ok(())
+}
+
+/// Whether the node may have been unable to take part in gossip at some instant since `from_ms`.
+fn rejects_frames(timeline: &Timeline, from_ms: u64) -> bool {
+    let periods = [timeline.unwritten, timeline.disk_failed, timeline.down];
+    // After a restore on a new machine, a node exchanges only membership statements.
+    let is_verifying = timeline.was_on_new_machine
+        && timeline.not_serving.get("unconfirmed").is_some_and(|period| period.overlaps(from_ms));
+    periods.iter().any(|period| period.overlaps(from_ms)) || is_verifying || timeline.superseded.has_occurred()
+}
+
+/// Whether the node's disk had failed during the whole introspection request, and the state from before the failure
+/// answers that request without a peer at every instant at which the node may have handled it.
+fn has_stored_answer(world: &TurmoilWorld, exchange: &Exchange) -> bool {
+    let (node, request) = (exchange.node, &exchange.request);
+    let timeline = &world.liveness.nodes[node];
+    // With a wrong clock, credentials may have been expired at the time of the request that are valid now.
+    if !timeline.disk_failed.covers(exchange.asked_ms) || timeline.had_wrong_clock {
+        return false;
+    }
+    let form = request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
+    let (Some(view), Some(form)) = (&timeline.view, form) else { return false };
+    let question = Introspect::new(ClientRequest::new(request.authorization.as_deref(), form));
+    // A token with an unknown signing key requires a lookup until it expires, which may happen during the request.
+    let earlier = (exchange.asked_ms.saturating_sub(TOLERANCE_MS)..world.at_ms).step_by(SAMPLE_MS);
+    earlier.chain([world.at_ms]).all(|at_ms| {
+        let now = world.hosts[node].clock().now(at_ms);
+        try_from_view(&question, view, now, world.crypto(node)).is_some_and(|answer| answer.is_ok())
+    })
+}
+
+/// Whether the state of the node itself explains a 503. The check `readiness` demands a fault for each logged reason.
+fn has_local_cause(world: &TurmoilWorld, exchange: &Exchange) -> bool {
+    let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
+    let mut reasons = timeline.not_serving.iter().filter(|(_, period)| period.overlaps(asked_ms));
+    if timeline.disk_failed.overlaps(asked_ms) || timeline.down.overlaps(asked_ms) {
+        true
+    } else if exchange.route() == "/introspect" {
+        reasons.any(|(reason, _)| STALE.contains(reason) || *reason == "store")
+    } else {
+        // A node refuses to issue and to write as soon as it doubts its clock, even before it logs that.
+        reasons.next().is_some() || world.liveness.faults.clock
+    }
+}
+
+/// Whether the response depends on peers, and a fault explains why they did not answer in time.
+fn has_remote_cause(world: &TurmoilWorld, exchange: &Exchange, reply: &Reply) -> bool {
+    let (timeline, plan, asked_ms) = (&world.liveness.nodes[exchange.node], &world.run.plan, exchange.asked_ms);
+    // A node cannot tell whether the creator of a new password link has ceased to be an administrator, or has only
+    // just become one.
+    if exchange.route().starts_with("/ui/link") {
+        return true;
+    }
+    // Pages and JSON errors both contain the cause. Pages escape its apostrophe.
+    let is_lookup = reply.text().replace("&#39;", "'").contains(&Unavailable::Unheard.to_string());
+    let form = exchange.request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
+    let is_redemption = form.is_some_and(|form| form.get("grant_type") == Some("authorization_code"));
+    if !is_lookup && !is_redemption {
+        return false;
+    }
+    let is_slow = plan.weather.latency.max.ms() + plan.weather.commit.max.ms() > FAST_MS;
+    // A round that failed because a peer was still starting delays the next one.
+    let round_ms = plan.gossip.config().round_timeout.as_millis() as u64 + plan.gossip.heartbeat_ms();
+    let is_starting = |node: &Timeline| node.startup.overlaps(asked_ms.saturating_sub(round_ms));
+    is_slow
+        || plan.gossip.part_cells.is_some()
+        || world.liveness.faults.hindered_gossip(asked_ms.saturating_sub(plan.settle_ms()))
+        || world.liveness.nodes.iter().any(is_starting)
+        || timeline.lacks_wrapping_key.overlaps(asked_ms)
+        || timeline.lookup_limit.overlaps(asked_ms)
+}

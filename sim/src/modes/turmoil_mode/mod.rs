@@ -1,0 +1,57 @@
+//! Turmoil mode: the production node (driver, router, gossip client, envelopes) on hosts of a simulated network.
+//! Disks, clocks, entropy, password checks and sessions between members are simulated. Only live mode has TLS and
+//! concurrent threads.
+
+mod byzantine;
+mod caller;
+mod capture;
+mod client_host;
+mod clock;
+mod cluster;
+mod config_file;
+mod crypto;
+mod disk;
+mod event_loop;
+mod external;
+mod gateway;
+mod host;
+mod host_state;
+mod join;
+mod keyring;
+mod ldap;
+mod liveness;
+mod messages;
+mod network;
+mod network_faults;
+mod record;
+mod requests;
+mod responses;
+mod rng;
+mod run;
+mod sessions;
+mod signing;
+mod smtp;
+mod socket;
+mod sqlite;
+
+pub(crate) use self::smtp::MailFault;
+pub use crypto::crypto;
+pub use gateway::{Gateway, PeerLinks};
+pub use join::join;
+pub use ldap::LdapConnection;
+pub use run::{Outcome, inspect, play, run, run_with_check, run_with_mutant};
+pub(crate) use symbolon_server::cluster::join::read as read_invitation;
+pub(crate) use symbolon_server::http::route_list;
+pub(crate) use symbolon_server::mail::message::Message;
+
+use super::UnsupportedPlan;
+use crate::plan::{Plan, StepAction};
+
+/// Returns the first part of a plan that turmoil mode cannot run.
+pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
+    super::first_unsupported(plan, "turmoil", |verb| !matches!(verb, StepAction::Traffic(_)))
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{run_with_mutant as run_planted, unsupported as cannot};

@@ -1,0 +1,129 @@
+//! Records a run's events in order: maintains the trace hash, and queues the events for the checks.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use symbolon_core::replica::{Fact, Row};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+
+use super::capture::Traffic;
+use crate::checks::{DiskContinuity, PeerChannel};
+use crate::history::WriteOutcome;
+use crate::modes::Step;
+
+/// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
+/// other bytes.
+const FRAME_TAIL: usize = 64;
+
+pub(super) enum TraceEvent {
+    Booted { view: Arc<View>, disk: DiskContinuity },
+    Ended,
+    Wrote(Vec<Row>),
+    Persisted(Vec<Row>),
+    // The oldest pending write has ended. Only the recorder reads this event and the next two.
+    WriteEnded(WriteOutcome),
+    WritesFailed,
+    Torn(Row),
+    // SQLite contradicts the simulated disk. The entry has no time of its own.
+    StorageViolation(String),
+    Published { before: Arc<View>, after: Arc<View>, wall: Wall },
+    Sent(Vec<u8>),
+    Returned(Vec<u8>),
+    // A query between members or its response, which is not gossip.
+    Query(Vec<u8>),
+    // A frame was refused: the response to it was not a frame.
+    Refused,
+    Logged(Fact),
+    // The node accepted a frame or connection from another node, or from an attacker with that node's identity.
+    Admitted { from: usize, asked_ms: u64, way: PeerChannel },
+    // The node notified an app that a session has ended.
+    LogoutSent { app: String, token: String },
+    Secrets(Vec<[u8; 32]>),
+    // Captured only if the run has a history.
+    Traffic(Traffic),
+}
+
+pub(super) struct Entry {
+    pub at_ms: u64,
+    pub node: usize,
+    pub what: TraceEvent,
+}
+
+pub(super) struct TraceLog(Mutex<TraceState>);
+
+struct TraceState {
+    hasher: blake3::Hasher,
+    unseen: Vec<Entry>,
+    /// Every step of the run's trace, if steps are kept.
+    steps: Option<Vec<Step>>,
+}
+
+impl TraceLog {
+    /// An empty record. With `recording`, it keeps every step of the hash.
+    pub(super) fn new(recording: bool) -> TraceLog {
+        let (hasher, steps) = (blake3::Hasher::new(), recording.then(Vec::new));
+        TraceLog(Mutex::new(TraceState { hasher, unseen: Vec::new(), steps }))
+    }
+
+    /// Every step of the run's trace, if steps are kept.
+    pub(super) fn steps(&self) -> Vec<Step> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).steps.clone().unwrap_or_default()
+    }
+
+    pub(super) fn add(&self, at_ms: u64, node: usize, what: TraceEvent) {
+        let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match &what {
+            TraceEvent::Logged(fact) => inner.hash_bytes(at_ms, node, format!("{fact:?}").as_bytes()),
+            TraceEvent::Sent(frame) | TraceEvent::Returned(frame) | TraceEvent::Query(frame) => {
+                inner.hash_bytes(at_ms, node, tail(frame))
+            }
+            TraceEvent::Ended => inner.hash_bytes(at_ms, node, b"ended"),
+            TraceEvent::Refused => inner.hash_bytes(at_ms, node, b"refused"),
+            TraceEvent::LogoutSent { app, .. } => inner.hash_bytes(at_ms, node, app.as_bytes()),
+            TraceEvent::Booted { .. }
+            | TraceEvent::Wrote(_)
+            | TraceEvent::Persisted(_)
+            | TraceEvent::Published { .. } => {}
+            TraceEvent::Secrets(_) | TraceEvent::StorageViolation(_) | TraceEvent::Admitted { .. } => {}
+            TraceEvent::WriteEnded(_) | TraceEvent::WritesFailed | TraceEvent::Torn(_) | TraceEvent::Traffic(_) => {}
+        }
+        inner.unseen.push(Entry { at_ms, node, what });
+    }
+
+    /// Adds bytes to the hash of the run, without passing them to the checks.
+    pub(super) fn hash_bytes(&self, at_ms: u64, node: usize, what: &[u8]) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).hash_bytes(at_ms, node, what);
+    }
+
+    /// Adds a forged frame to the hash of the run, under a node whose process did not send it.
+    pub(super) fn hash_frame(&self, at_ms: u64, node: usize, frame: &[u8]) {
+        self.hash_bytes(at_ms, node, tail(frame));
+    }
+
+    /// Takes out the events that the checks have not seen yet.
+    pub(super) fn take(&self) -> Vec<Entry> {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unseen)
+    }
+
+    pub(super) fn hash(&self) -> [u8; 32] {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner).hasher.finalize().as_bytes()
+    }
+}
+
+fn tail(frame: &[u8]) -> &[u8] {
+    &frame[frame.len().saturating_sub(FRAME_TAIL)..]
+}
+
+impl TraceState {
+    fn hash_bytes(&mut self, at_ms: u64, node: usize, what: &[u8]) {
+        self.hasher.update(&at_ms.to_le_bytes());
+        self.hasher.update(&(node as u64).to_le_bytes());
+        self.hasher.update(&(what.len() as u64).to_le_bytes());
+        self.hasher.update(what);
+        if let Some(steps) = &mut self.steps {
+            let words = std::str::from_utf8(what).map_or_else(|_| "frame".to_owned(), str::to_owned);
+            let what = format!("{}.{:03} n{} {words}", at_ms / 1000, at_ms % 1000, node + 1);
+            steps.push(Step { what, hash: *self.hasher.finalize().as_bytes() });
+        }
+    }
+}

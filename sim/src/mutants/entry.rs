@@ -1,0 +1,69 @@
+//! The catalogue entry of a mutant, including the run in which a check detects it.
+
+use crate::modes::core_mode::ActiveMutant;
+use crate::plan::Plan;
+
+/// The description of one mutant.
+#[derive(Clone, Copy, Debug)]
+pub struct CatalogueEntry {
+    /// The name on the command line.
+    pub name: &'static str,
+    pub planted: ActiveMutant,
+    /// The effect of the bug.
+    pub does: &'static str,
+    /// The source of the rule that the mutant violates: a standard, the formal model of the dotted store, the design,
+    /// or a project guarantee that a check enforces.
+    pub source: &'static str,
+    pub shown: DetectionMethod,
+}
+
+/// The kind of run in which a check detects a mutant.
+#[derive(Clone, Copy, Debug)]
+pub enum DetectionMethod {
+    /// Random seeds detect the bug. This seed did when the catalogue entry was written, so a short search begins with
+    /// it.
+    BySeeds(u64),
+    /// Random seeds detect the bug in turmoil mode only. A short search begins with this seed.
+    ByTurmoilSeeds(u64),
+    /// A dedicated scenario detects the mutant. The triggering history is so rare that only one in thousands of seeds
+    /// produces it.
+    ByPlan(&'static DirectedScenario),
+    /// A plan that was written for the bug and runs in turmoil mode, where nodes serve HTTP and replica links.
+    InWhole(&'static DirectedScenario),
+}
+
+/// A scenario file that reproduces the rare history needed to detect a mutant.
+#[derive(Debug)]
+pub struct DirectedScenario {
+    pub file: &'static str,
+    pub(super) text: &'static str,
+}
+
+impl DirectedScenario {
+    pub fn plan(&self) -> Plan {
+        Plan::parse(self.file, self.text).expect("a test runs every scenario and every regression")
+    }
+}
+
+/// Begins an entry of the catalogue; the methods `does` and `breaks` complete it.
+pub(super) const fn bug(name: &'static str, planted: ActiveMutant, shown: DetectionMethod) -> CatalogueEntry {
+    CatalogueEntry { name, planted, does: "", source: "", shown }
+}
+
+impl CatalogueEntry {
+    pub(super) const fn does(self, does: &'static str) -> CatalogueEntry {
+        CatalogueEntry { does, ..self }
+    }
+
+    pub(super) const fn breaks(self, source: &'static str) -> CatalogueEntry {
+        CatalogueEntry { source, ..self }
+    }
+
+    /// The plan that was written for the bug. Most bugs have none, because random seeds find them.
+    pub fn directed(&self) -> Option<&'static DirectedScenario> {
+        match self.shown {
+            DetectionMethod::BySeeds(_) | DetectionMethod::ByTurmoilSeeds(_) => None,
+            DetectionMethod::ByPlan(scenario) | DetectionMethod::InWhole(scenario) => Some(scenario),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Faults of the replica links, which are connections that members keep to each other, and of the secret that members
+//! prove on those links.
+
+use serde::{Deserialize, Serialize};
+
+use super::network::link;
+use super::{Action, ActionDefinition, TrueFlag, for_suffix};
+use crate::plan::Span;
+
+/// The nodes of the step take the next of three steps in a rotation of the link secret. First they accept the new
+/// secret besides the old one. Then they prove the new one, and still accept the old one. In the end they accept only
+/// the new one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RollSecret {
+    #[serde(rename = "roll-secret")]
+    pub yes: TrueFlag,
+}
+
+/// The nodes of the step lose the link secret for a while.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LoseSecret {
+    #[serde(rename = "lose-secret")]
+    pub what: LostSecret,
+    #[serde(rename = "for")]
+    pub lasts: Option<Span>,
+}
+
+/// What a node has in place of the link secret that it lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LostSecret {
+    /// The node restarts without a link secret, and requires none from its peers.
+    Absent,
+    /// The node has a secret that no other node has.
+    Wrong,
+}
+
+/// An attacker sits between the nodes of the step and another node, and has the identity keys of both ends. Each node
+/// has a session with the attacker, who relays their messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Relay {
+    #[serde(rename = "relay")]
+    pub to: String,
+    #[serde(rename = "for")]
+    pub lasts: Option<Span>,
+}
+
+/// An attacker with the identity keys of the nodes of the step connects to another node, without knowing the link
+/// secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Intrude {
+    #[serde(rename = "intrude")]
+    pub to: String,
+    /// Whether the attacker has the link secret, but gives the ids of both ends the other way round.
+    #[serde(default, skip_serializing_if = "crate::plan::is_default")]
+    pub swapped: bool,
+}
+
+impl ActionDefinition for RollSecret {
+    fn action(&self) -> Action<'_> {
+        Action::new("advance the link secret rotation")
+            .needs_port()
+            .with_effect(move |nodes, node| nodes.roll_secret(node))
+    }
+}
+
+impl ActionDefinition for LoseSecret {
+    fn action(&self) -> Action<'_> {
+        let what = match self.what {
+            LostSecret::Absent => "restart without the link secret",
+            LostSecret::Wrong => "use an incorrect link secret",
+        };
+        Action::new(format!("{what}{}", for_suffix(self.lasts))).needs_port().with_effect(move |nodes, node| {
+            let loss = nodes.lose_secret(node, self.what);
+            nodes.after(self.lasts, move |nodes| nodes.find_secret(node, Some(loss)));
+        })
+    }
+}
+
+impl ActionDefinition for Relay {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("attacker intercepts the link to {}{}", self.to, for_suffix(self.lasts)))
+            .needs_port()
+            .node(&self.to)
+            .with_effect(move |nodes, node| {
+                let links = link(nodes, node, &self.to);
+                nodes.relay(&links, true);
+                nodes.after(self.lasts, move |nodes| nodes.relay(&links, false));
+            })
+    }
+}
+
+impl ActionDefinition for Intrude {
+    fn action(&self) -> Action<'_> {
+        let how = if self.swapped { "with swapped IDs" } else { "without the secret" };
+        Action::new(format!("attacker connects to {} as this node, {how}", self.to))
+            .needs_port()
+            .node(&self.to)
+            .with_effect(move |nodes, node| {
+                for (from, to) in link(nodes, node, &self.to) {
+                    nodes.intrude(from, to, self.swapped);
+                }
+            })
+    }
+}

@@ -1,0 +1,48 @@
+//! Sustained traffic: each round gets a token on one node and introspects it on the next, rotating over nodes and clients.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Action, ActionDefinition, NameRef};
+use crate::plan::{NodeSelector, Plan, Span};
+
+/// The most loops that one traffic step may run at a time.
+const MAX_LOOPS: usize = 256;
+
+/// Token traffic across the nodes of the step. Only live mode supports it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Traffic {
+    #[serde(rename = "traffic")]
+    pub span: Span,
+    /// The duration of the traffic in a short run.
+    pub short: Option<Span>,
+    pub clients: Vec<String>,
+    /// The number of request loops that run concurrently.
+    #[serde(default = "four")]
+    pub loops: usize,
+    /// The pause of a loop after each round.
+    pub gap: Option<Span>,
+}
+
+fn four() -> usize {
+    4
+}
+
+impl Traffic {
+    /// How long the traffic lasts, in a short run or in a full one.
+    pub fn lasts(&self, short: bool) -> Span {
+        self.short.filter(|_| short).unwrap_or(self.span)
+    }
+}
+
+impl ActionDefinition for Traffic {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("generate traffic from {} clients", self.clients.len()))
+            .names(self.clients.iter().map(|client| NameRef::Needs("client", client)).collect())
+    }
+
+    fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
+        let is_valid = (1..=MAX_LOOPS).contains(&self.loops) && !self.clients.is_empty();
+        (!is_valid).then(|| format!("`traffic` requires at least one client, and `loops` between 1 and {MAX_LOOPS}"))
+    }
+}
