@@ -174,7 +174,7 @@ fn member_added_during_concurrent_deletion_is_not_in_recreated_group() {
 #[cfg(feature = "mutants")]
 #[test]
 fn a_mutant_that_gives_a_new_group_the_members_of_a_former_one_is_caught() {
-    crate::common::noticed::assert_catches(
+    crate::common::mutant_checks::assert_catches(
         symbolon_core::mutants::Mutant::FormerMembersReturn,
         member_added_during_concurrent_deletion_is_not_in_recreated_group,
     );

@@ -220,5 +220,5 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
 #[test]
 fn mutant_that_lists_ended_accounts_is_noticed() {
     let mutant = symbolon_core::mutants::Mutant::LdapListsEndedAccounts;
-    crate::common::noticed::assert_catches(mutant, user_whose_directory_account_has_ended_is_not_listed);
+    crate::common::mutant_checks::assert_catches(mutant, user_whose_directory_account_has_ended_is_not_listed);
 }

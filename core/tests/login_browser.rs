@@ -64,7 +64,7 @@ fn a_session_that_was_ended_by_its_id_alone_stays_ended() {
 #[cfg(feature = "mutants")]
 #[test]
 fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
-    crate::common::noticed::assert_catches(
+    crate::common::mutant_checks::assert_catches(
         symbolon_core::mutants::Mutant::EndedSessionReturns,
         a_session_that_was_ended_by_its_id_alone_stays_ended,
     );

@@ -16,7 +16,7 @@ use symbolon_core::state::{
 };
 
 #[cfg(feature = "mutants")]
-use crate::common::noticed::assert_catches;
+use crate::common::mutant_checks::assert_catches;
 use crate::oauth_fixture::*;
 use crate::software_key::SoftwareKey;
 

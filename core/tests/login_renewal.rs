@@ -229,7 +229,7 @@ fn all_cookies_expire_together_while_a_member_runs_an_older_build() {
 fn mutants_of_renewal_are_caught() {
     use symbolon_core::mutants::Mutant;
 
-    use crate::common::noticed::assert_catches;
+    use crate::common::mutant_checks::assert_catches;
 
     assert_catches(Mutant::SessionNotContinued, same_user_continues_the_session_and_the_former_cookie_gains_nothing);
     assert_catches(

@@ -9,7 +9,7 @@ use symbolon_core::request::{Change, Outcome, Question, Refusal};
 use symbolon_core::state::{Claims, Client, Group, Membership, Profile};
 
 #[cfg(feature = "mutants")]
-use crate::common::noticed::assert_catches;
+use crate::common::mutant_checks::assert_catches;
 use crate::oauth_fixture::flow::{EVA, Flow};
 use crate::oauth_fixture::*;
 

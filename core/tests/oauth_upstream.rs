@@ -678,7 +678,7 @@ fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
 fn mutants_that_count_a_silent_sign_in_as_fresh_are_caught() {
     use symbolon_core::mutants::Mutant;
 
-    use crate::common::noticed::assert_catches;
+    use crate::common::mutant_checks::assert_catches;
 
     assert_catches(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_fresh_only_after_prompt_login);
     assert_catches(

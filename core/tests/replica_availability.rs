@@ -355,7 +355,7 @@ fn unconfirmed_node_accepts_only_restrictions() {
 fn availability_mutants_are_caught() {
     use symbolon_core::mutants::Mutant::*;
 
-    use crate::common::noticed::assert_catches;
+    use crate::common::mutant_checks::assert_catches;
 
     assert_catches(UnreadyNodeValidates, expelled_outvoted_or_unwritable_member_validates_no_session);
     assert_catches(WrongGuessUnavailable, wrong_password_is_refused_from_the_moment_that_a_peer_freezes);

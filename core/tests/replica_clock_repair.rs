@@ -207,7 +207,7 @@ fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
 fn clock_mutants_are_caught() {
     use symbolon_core::mutants::Mutant::*;
 
-    use crate::common::noticed::assert_catches;
+    use crate::common::mutant_checks::assert_catches;
 
     assert_catches(StableClockDistrusted, node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled);
     assert_catches(OneVoteOutvotes, in_a_pair_only_the_clock_that_just_booted_yields);

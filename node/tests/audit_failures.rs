@@ -6,7 +6,7 @@ use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{TestNode, directory};
-use crate::link_journeys::{self, command};
+use crate::password_link_flows::{self, command};
 
 /// Stores 600 entries in the form of releases without message IDs. Returns the subjects of the failures, newest first.
 /// One block of the index has none.
@@ -68,7 +68,7 @@ async fn pages_of_the_api_the_console_and_the_export_have_each_failure_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_command_shows_only_failures() {
-    let (world, _) = link_journeys::world(Default::default()).await;
+    let (world, _) = password_link_flows::world(Default::default()).await;
     world.login("bob", "a guess").await.expect(401);
     let lines: Vec<Value> =
         serde_json::from_str(&command(&world, &["audit", "--failures", "--json"]).await).expect("a list");

@@ -5,7 +5,7 @@ use symbolon_core::time::Wall;
 
 use crate::common::TestNode;
 use crate::common::browser::html;
-use crate::link_journeys::{self, command};
+use crate::password_link_flows::{self, command};
 
 /// Stores an entry with this timestamp.
 async fn store(world: &TestNode, at_ms: u64, entry: Value) {
@@ -23,7 +23,7 @@ fn each(list: &Value, field: &str) -> String {
 }
 
 async fn world() -> (TestNode, u64) {
-    let (world, _) = link_journeys::world(Default::default()).await;
+    let (world, _) = password_link_flows::world(Default::default()).await;
     world.login("alice", "alice123").await.expect(200);
     let now_ms = search(&world, "limit=1").await["lines"][0]["at_ms"].as_u64().expect("a sign-in");
     (world, now_ms)

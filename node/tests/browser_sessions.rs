@@ -7,8 +7,8 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::config::MAX_STAY_TTL;
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::{FORM, TestNode, TestResponse, WriteGate, directory};
 use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::smtp::{PLAIN, Smtp, SmtpBehavior};
 use crate::common::solo::SingleNode;
 use crate::common::{TestNode, WriteGate, at, directory};

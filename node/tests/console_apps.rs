@@ -7,8 +7,8 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::{TestNode, WriteGate, at, directory, free_address, symbolon};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";

@@ -7,8 +7,8 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_server::runtime::ports::Clock;
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::{self, TestNode, TestResponse, WriteGate, directory};
 
 async fn world() -> TestNode {

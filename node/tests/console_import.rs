@@ -8,8 +8,8 @@ use serde_json::json;
 use symbolon_import::File;
 use symbolon_server::i18n::recognize;
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::{TestNode, WriteGate, directory};
 
 const PAGE: &str = "/ui/import";

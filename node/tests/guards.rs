@@ -10,8 +10,8 @@ use symbolon_server::mail::MAX_QUEUED;
 use symbolon_server::mail::message::Message;
 use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, DeliveryError, Mail, Ports};
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::{TestNode, WriteGate, directory};
 use crate::factors::enroll_totp;
 

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{TestNode, directory};
-use crate::link_journeys::{self, command};
+use crate::password_link_flows::{self, command};
 
 const PASSWORD: &str = "violet harbor quartz 41";
 
@@ -119,7 +119,7 @@ async fn console_creates_lists_and_revokes_links_and_node_invitations() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_create_list_and_revoke_by_id_or_by_the_invitation_itself() {
-    let (world, _) = link_journeys::world(Default::default()).await;
+    let (world, _) = password_link_flows::world(Default::default()).await;
     let create: [&[&str]; 2] =
         [&["invitation", "create", "class", "--uses", "9", "--expires", "2d"], &["node", "invite"]];
     let list = [["invitation", "list"], ["node", "invitations"]];

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::common::browser::{Browser, html};
 use crate::common::{TestNode, directory};
 use crate::factors::enroll_totp;
-use crate::link_journeys::request;
+use crate::password_link_flows::request;
 use crate::shared_browser::{OPTIONS, create_passkey, invite, open, world};
 use crate::software_key::SoftwareKey;
 

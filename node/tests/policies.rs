@@ -11,7 +11,7 @@ use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, html, value};
 use crate::common::{TestNode, TestResponse, directory};
-use crate::link_journeys::request;
+use crate::password_link_flows::request;
 use crate::shared_browser::{NEW_PASSWORD, OPTIONS, create_passkey, invite, link, open, world};
 use crate::software_key::SoftwareKey;
 

@@ -13,8 +13,8 @@ use symbolon_core::state::{MAX_SITE_LOGO_BYTES, SectionName};
 use symbolon_server::config;
 use symbolon_server::settings::{Candidate, Mode};
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::html;
+use crate::common::offset_clock::OffsetClock;
 use crate::common::slapd::{self, READER, Slapd};
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
 use crate::common::{self, TEST_TIMEOUT, TestNode, TestResponse, WriteGate, directory};

@@ -180,8 +180,9 @@ async fn consent_and_device_approval_are_refused_after_another_user_has_signed_i
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
-    let consent =
-        html(&browser.get(&format!("/ui/consent?{}", crate::link_journeys::request("notes"))).await.expect(200));
+    let consent = html(
+        &browser.get(&format!("/ui/consent?{}", crate::password_link_flows::request("notes"))).await.expect(200),
+    );
     let begun = world.form("/device_authorization", None, "client_id=notes").await.expect(200).json();
     let code = begun["user_code"].as_str().expect("a user code");
     let device = html(&browser.post("/ui/device/confirm", &[("user_code", code)]).await.expect(200));

@@ -9,7 +9,7 @@ use symbolon_core::time::Wall;
 use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
 use crate::factors::enroll_totp;
-use crate::link_journeys::{self, command};
+use crate::password_link_flows::{self, command};
 use crate::shared_browser::{NEW_PASSWORD, create_passkey, world};
 use crate::software_key::SoftwareKey;
 
@@ -67,7 +67,7 @@ async fn sign_in_with_a_code_or_passkey_has_one_entry_that_names_the_user() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_command_shows_the_user_as_the_actor_of_a_sign_in() {
-    let (world, _) = link_journeys::world(Default::default()).await;
+    let (world, _) = password_link_flows::world(Default::default()).await;
     world.login("bob", "alice123").await.expect(200);
     let table = command(&world, &["audit", "--actor", "user bob"]).await;
     assert!(table.contains("user bob at 127.0.0.1") && !table.contains("anonymous"), "{table}");

@@ -64,7 +64,7 @@ const SEEDS: u64 = 60;
 
 /// Situations that so few seeds may miss, each with a plan that reaches it: a scenario, or a plan of this file.
 const DIRECTED: &[(Situation, &str)] = &[
-    (Situation::Alarm, "two-tongues"),
+    (Situation::Alarm, "equivocation"),
     (Situation::Renewed, "cloned-node"),
     (Situation::FormerIncarnationRefused, "cloned-node"),
     (Situation::DeltaPutOff, "hostile-member"),

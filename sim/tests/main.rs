@@ -1,13 +1,12 @@
 //! The simulator's tests that can share a process, as one binary, so that the simulator is linked only once for them.
 //!
-//! `cargo test --workspace --test sim fleet::` runs one file. Cargo.toml lists the tests with binaries of their own.
+//! `cargo test --workspace --test sim seed_runner::` runs one file. Cargo.toml lists the tests with binaries of their own.
 
 mod common;
 
 mod checks;
+mod core_mode;
 mod coverage;
-mod errands;
-mod fleet;
 mod history;
 mod history_export;
 mod inspect;
@@ -19,15 +18,16 @@ mod mixed_workload;
 mod nightly;
 mod page;
 mod plan_language;
-mod quick;
 mod recording;
 mod recording_live;
 mod recording_scenario;
 mod run_command;
 mod scenario_seeds;
+mod scripts;
 mod search;
+mod seed_runner;
 mod shrinking;
 mod tour;
 mod turmoil_messages;
-mod whole;
+mod turmoil_mode;
 mod workloads;

@@ -1,8 +1,8 @@
 //! Tests that each mutant is detected quickly, that its failure replays identically, and that its plan shrinks.
 
 // The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
-#[path = "../../core/tests/common/noticed.rs"]
-mod noticed;
+#[path = "../../core/tests/common/mutant_checks.rs"]
+mod mutant_checks;
 #[path = "../../node/tests/silent_address.rs"]
 mod silent_address;
 
@@ -166,7 +166,7 @@ fn accepted_forgeries_are_detected_in_turmoil_mode() {
     let told = [
         ("marks-unverified", "hostile-member", "lies"),
         ("stamps-unjudged", "hostile-member", "lies"),
-        ("alarm-silent", "two-tongues", "lies"),
+        ("alarm-silent", "equivocation", "lies"),
         ("clone-goes-on", "cloned-node", "lies"),
     ];
     for (bug, scenario, check) in told {
@@ -184,5 +184,5 @@ fn accepted_forgeries_are_detected_in_turmoil_mode() {
 fn mutants_in_real_sockets_are_caught() {
     use symbolon_core::mutants::Mutant::SilentAddressBlocksHost;
 
-    noticed::assert_catches(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
+    mutant_checks::assert_catches(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
 }

@@ -18,7 +18,8 @@ fn files(of: &str, extension: &str) -> Vec<PathBuf> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(of);
     let entries = std::fs::read_dir(dir).into_iter().flatten();
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("it can be read").path()).collect();
-    files.retain(|file| file.extension().is_some_and(|end| end == extension));
+    // A link is the released name of a scenario.
+    files.retain(|file| !file.is_symlink() && file.extension().is_some_and(|end| end == extension));
     files.sort();
     files
 }
@@ -171,5 +172,16 @@ fn plans_of_open_bugs_still_fail() {
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
         let failure = core_mode::run(&plan).failure.expect("it is open still: else move it to scenarios/regressions");
         assert_eq!(failure.check, check, "{name}");
+    }
+}
+
+#[test]
+fn released_scenario_names_still_open() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+    let entries = [root.join("regressions"), root].into_iter().flat_map(|dir| std::fs::read_dir(dir).unwrap());
+    let links: Vec<_> = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_symlink()).collect();
+    assert_eq!(links.len(), 33);
+    for link in links {
+        assert!(link.is_file(), "{} is a broken link", link.display());
     }
 }

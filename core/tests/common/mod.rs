@@ -4,6 +4,6 @@ pub mod cluster;
 pub mod envelope;
 pub mod forger;
 #[cfg(feature = "mutants")]
-pub mod noticed;
+pub mod mutant_checks;
 pub mod stall;
 pub mod toy_jws;

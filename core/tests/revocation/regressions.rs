@@ -359,7 +359,7 @@ fn upgraded_cluster_requires_recent_sign_ins_only_on_request_and_without_older_m
 fn each_mutant_fails_its_test() {
     use symbolon_core::mutants::Mutant::*;
 
-    use crate::common::noticed::assert_catches;
+    use crate::common::mutant_checks::assert_catches;
 
     assert_catches(OnlyAppPasswordsSwept, cutoff_from_an_older_build_becomes_permanent);
     assert_catches(CutoffExpiresDuringPartition, cutoff_outlasts_the_credentials_that_a_partitioned_node_issued);

@@ -2,8 +2,8 @@
 //! ephemeral loopback ports.
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
-pub mod ahead;
 pub mod browser;
+pub mod offset_clock;
 mod ports;
 pub mod slapd;
 pub mod smtp;

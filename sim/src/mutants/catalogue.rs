@@ -167,7 +167,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("caller-forgotten", Core(CallerForgotten), BySeeds(0))
         .does("A request gets no response if the peers queried for a missing key or client do not have it.")
         .breaks("design: the state machine"),
-    bug("part-counts-as-answer", Core(PartCountsAsAnswer), ByPlan(plan!("regressions/a-part-is-no-answer")))
+    bug("part-counts-as-answer", Core(PartCountsAsAnswer), ByPlan(plan!("regressions/consent-revoked-after-partial-delta")))
         .does("A partial delta from a peer is treated as its complete response.")
         .breaks("design: the state machine"),
     bug("signature-unchecked", Core(SignatureUnchecked), BySeeds(8))
@@ -486,7 +486,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("expelled-inviter-trusted", Core(ExpelledInviterTrusted), BySeeds(8))
         .does("Nodes that an expelled node invited remain members.")
         .breaks("guarantee: nodes invited by an expelled node lose their membership"),
-    bug("expulsion-forgotten", Core(ExpulsionForgotten), ByPlan(plan!("regressions/put-out-and-forgotten")))
+    bug("expulsion-forgotten", Core(ExpulsionForgotten), ByPlan(plan!("regressions/expulsion-survives-database-loss")))
         .does("Expulsions are stored only in the database, not next to the node's identity.")
         .breaks("guarantee: members reject an expelled node even after losing their database"),
     bug("lost-key-missed", Core(LostKeyMissed), BySeeds(3))
@@ -540,7 +540,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("needless-delta-awaited", Core(NeedlessDeltaAwaited), ByPlan(plan!("regressions/deltas-that-cross")))
         .does("A node keeps waiting for a delta that it no longer needs, and does not notify the sender.")
         .breaks("protocol: deltas"),
-    bug("cuts-share-a-number", Core(CutsShareANumber), ByPlan(plan!("regressions/two-cuts-of-one-number")))
+    bug("cuts-share-a-number", Core(CutsShareANumber), ByPlan(plan!("regressions/two-deltas-of-one-view")))
         .does("Two deltas built from one view for different peer vectors get the same number.")
         .breaks("protocol: deltas"),
     bug(
@@ -637,10 +637,10 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("A node that lacks a token's signing key confirms its revocation without storing it.")
     .breaks("guarantee: every node rejects a revoked token"),
-    bug("alarm-silent", Core(AlarmSilent), ByPlan(plan!("two-tongues")))
+    bug("alarm-silent", Core(AlarmSilent), ByPlan(plan!("equivocation")))
         .does("No alarm is raised when two nodes have equal version vectors but different digests.")
         .breaks("design: digests and scrub"),
-    bug("consent-outlives-cutoff", Core(ConsentOutlivesCutoff), ByPlan(plan!("taken-back")))
+    bug("consent-outlives-cutoff", Core(ConsentOutlivesCutoff), ByPlan(plan!("revoked-consent")))
         .does("Consent stays valid if it was given on a node that had not yet received the user's revocation.")
         .breaks("guarantee: revoked consent is never reinstated"),
     bug("wait-timeout-ignored", Core(WaitTimeoutIgnored), ByTurmoilSeeds(163))

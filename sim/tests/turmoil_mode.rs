@@ -121,7 +121,7 @@ fn the_same_seed_gives_the_same_trace() {
 
 /// Prints traces, for the test below.
 #[test]
-fn tell_traces() {
+fn print_traces() {
     let linked = linked_conversation(4, LinkSetting::Required);
     println!("traces {} {} {}", hex(&conversation(4)), hex(&linked), hex(&run(&generate_busy(1))));
 }
@@ -130,7 +130,8 @@ fn tell_traces() {
 fn another_process_gives_the_same_traces() {
     let tell = || {
         let mut command = Command::new(std::env::current_exe().expect("this is a program"));
-        let output = command.args(["--exact", "whole::tell_traces", "--nocapture"]).output().expect("it runs");
+        let output =
+            command.args(["--exact", "turmoil_mode::print_traces", "--nocapture"]).output().expect("it runs");
         let output = String::from_utf8(output.stdout).expect("it prints text");
         let line = output.lines().find(|line| line.starts_with("traces ")).expect("it prints the traces");
         line.to_owned()

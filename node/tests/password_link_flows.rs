@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{TestNode, TestResponse, WriteGate, at, directory, free_address, symbolon};
 use crate::factors::enroll_totp;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::common::ahead::OffsetClock;
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::offset_clock::OffsetClock;
 use crate::common::{TestNode, WriteGate, directory};
 
 const ENVIRONMENT: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
