@@ -107,7 +107,7 @@ fn self_contained_svg_is_accepted() {
 
 #[test]
 fn bundled_logos_are_valid_and_belong_to_recipes() {
-    let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("server/logos")).expect("a directory");
+    let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("web/logos")).expect("a directory");
     for path in files.map(|file| file.expect("a file").path()).filter(|path| !path.ends_with("README.md")) {
         assert!(path.file_stem().and_then(|name| known(name.to_str()?)).is_some(), "{path:?}");
         assert_eq!(parse(&std::fs::read_to_string(&path).expect("text")), Ok("image/svg+xml"), "{path:?}");

@@ -35,7 +35,7 @@ impl Entry {
 pub fn catalog() -> Vec<Entry> {
     let mut entries = Vec::new();
     for file in
-        std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("server/texts/messages")).expect("a directory")
+        std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("web/texts/messages")).expect("a directory")
     {
         let path = file.expect("a file").path();
         let text = std::fs::read_to_string(&path).expect("text");
@@ -66,7 +66,7 @@ fn fill_placeholders(sentence: &str) -> String {
 #[test]
 fn ids_are_snake_case_and_no_key_names_two_messages() {
     let entries = catalog();
-    assert_eq!(entries.len(), messages().count(), "node/server/src/i18n/catalog.rs lists every file");
+    assert_eq!(entries.len(), messages().count(), "node/web/src/i18n/catalog.rs lists every file");
     let mut keys = BTreeSet::new();
     for entry in &entries {
         let is_word = |word: &str| {

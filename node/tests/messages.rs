@@ -20,40 +20,40 @@ const MESSAGE_SOURCES: &[&str] = &[
     "core/src/replica/readiness.rs",
     "core/src/state/",
     "node/api/src/presets.rs",
-    "node/server/src/directory/probe.rs",
-    "node/server/src/http/",
-    "node/server/src/mail/smtp/probe.rs",
-    "node/server/src/cluster/kubernetes.rs",
-    "node/server/src/recipes/roles.rs",
-    "node/server/src/recipes/values.rs",
-    "node/server/src/recipes/connect.rs",
-    "node/server/src/saml/",
-    "node/server/src/setup/branding/upload.rs",
+    "node/base/src/directory/probe.rs",
+    "node/web/src/http/",
+    "node/base/src/mail/smtp/probe.rs",
+    "node/base/src/cluster/kubernetes.rs",
+    "node/web/src/recipes/roles.rs",
+    "node/web/src/recipes/values.rs",
+    "node/web/src/recipes/connect.rs",
+    "node/web/src/saml/",
+    "node/web/src/setup/branding/upload.rs",
 ];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/import/src/",
-    "node/server/src/config/",
-    "node/server/src/mail/message.rs",
-    "node/server/src/pki/pem.rs",
-    "node/server/src/recipes/protocols/",
-    "node/server/src/settings/",
-    "node/server/src/runtime/node/backups.rs",
-    "node/server/src/storage/backup/destination.rs",
+    "node/base/src/config/",
+    "node/base/src/formats/mail_message.rs",
+    "node/base/src/pki/pem.rs",
+    "node/web/src/recipes/protocols/",
+    "node/web/src/settings/",
+    "node/server/src/node/backups.rs",
+    "node/base/src/backup/destination.rs",
 ];
 /// The source paths whose messages only programs read.
 const MACHINE_ONLY_SOURCES: &[&str] = &[
-    "node/server/src/http/apps/forward_auth/response.rs",
+    "node/web/src/http/apps/forward_auth/response.rs",
     "core/src/apps/ldap/",
     "core/src/state/merge/history.rs",
-    "node/server/src/http/login/browsers.rs",
-    "node/server/src/http/peer/gossip.rs",
-    "node/server/src/http/peer/join.rs",
-    "node/server/src/http/openapi/",
-    "node/server/src/http/admin/operator.rs",
-    "node/server/src/http/peer/query/",
-    "node/server/src/http/peer/secret.rs",
-    "node/server/src/http/peer/uploads.rs",
+    "node/web/src/http/login/browsers.rs",
+    "node/web/src/http/peer/gossip.rs",
+    "node/web/src/http/peer/join.rs",
+    "node/web/src/http/openapi/",
+    "node/web/src/http/admin/operator.rs",
+    "node/web/src/http/peer/query/",
+    "node/web/src/http/peer/secret.rs",
+    "node/web/src/http/peer/uploads.rs",
 ];
 /// String literals after these tokens are log messages, notes for developers, or keys.
 const IGNORED_CONTEXTS: &[&str] = &[
@@ -191,7 +191,8 @@ fn is_current(sentence: &str) -> bool {
 #[test]
 fn each_message_has_its_translations() {
     let missing = untranslated(source::project(), is_current);
-    let right = "each is the `en` of an entry in node/server/texts/messages/; node/tests/messages.rs lists what no page shows";
+    let right =
+        "each is the `en` of an entry in node/web/texts/messages/; node/tests/messages.rs lists what no page shows";
     assert!(missing.is_empty(), "these have no translation:\n{}\nright: {right}", missing.join("\n"));
 }
 
@@ -208,11 +209,11 @@ fn each_sentence_of_a_recipe_has_its_translations() {
         let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_place));
         for sentence in said.filter(|sentence| !sentence.is_empty()) {
             if !is_current(sentence) {
-                findings.push(format!("node/server/recipes/{name}.toml: {sentence:?}"));
+                findings.push(format!("node/web/recipes/{name}.toml: {sentence:?}"));
             }
         }
     }
-    assert!(findings.is_empty(), "translate these in node/server/texts/messages/:\n{}", findings.join("\n"));
+    assert!(findings.is_empty(), "translate these in node/web/texts/messages/:\n{}", findings.join("\n"));
 }
 
 /// Messages that only older releases produce. They stay in the catalog, because language files may name them.
@@ -232,7 +233,7 @@ fn no_translation_outlives_its_sentence() {
     said.extend(
         source::project()
             .iter()
-            .filter(|source| source.path.starts_with("node/server/recipes/"))
+            .filter(|source| source.path.starts_with("node/web/recipes/"))
             .map(|source| source.text.clone()),
     );
     let said = said.join("\n").replace("\\\"", "\"");
@@ -245,7 +246,7 @@ fn no_translation_outlives_its_sentence() {
     }
     assert!(
         findings.is_empty(),
-        "nobody says these any more: remove them from node/server/texts/messages/: {findings:#?}"
+        "nobody says these any more: remove them from node/web/texts/messages/: {findings:#?}"
     );
 }
 
@@ -287,7 +288,7 @@ const UNAUDITED_REQUESTS: &[&str] = &[
 fn each_action_has_an_audit_log_message() {
     let (mut missing, mut seen) = (Vec::new(), 0);
     let project = source::project();
-    let lines = project.iter().filter(|source| source.path.starts_with("node/server/src/http/console/audit_format/"));
+    let lines = project.iter().filter(|source| source.path.starts_with("node/web/src/http/console/audit_format/"));
     let teller: String = lines.map(|source| source.text.as_str()).collect();
     for source in project.iter().filter(|source| source.path.starts_with("core/src/")) {
         let questions = source
@@ -306,7 +307,7 @@ fn each_action_has_an_audit_log_message() {
     assert!(seen > 60, "{seen} questions");
     assert!(
         missing.is_empty(),
-        "the audit log has no sentence for these: give them one in node/server/src/http/console/audit_format/: {missing:?}"
+        "the audit log has no sentence for these: give them one in node/web/src/http/console/audit_format/: {missing:?}"
     );
 }
 

@@ -20,7 +20,7 @@ fn is_described(path: &str) -> bool {
 /// The paths that the sources of the HTTP interface route, and those of the admin API.
 fn routed_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
-    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("server/src/http")];
+    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("web/src/http")];
     while let Some(directory) = directories.pop() {
         for entry in std::fs::read_dir(directory).expect("our sources") {
             let path = entry.expect("an entry").path();
@@ -49,7 +49,7 @@ async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
     assert_eq!(
         documented_paths(&document),
         paths,
-        "a route has a line in node/server/src/http/openapi, and a line has a route"
+        "a route has a line in node/web/src/http/openapi, and a line has a route"
     );
     for path in paths {
         let request = Request::builder().method("BREW").uri(path.replace(['{', '}'], ""));

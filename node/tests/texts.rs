@@ -112,7 +112,7 @@ fn german_and_french_translate_every_text() {
             None => true,
         };
         let missing: Vec<_> = english.iter().filter(lacks).collect();
-        assert!(missing.is_empty(), "translate these in node/server/texts/{language}.toml: {missing:#?}");
+        assert!(missing.is_empty(), "translate these in node/web/texts/{language}.toml: {missing:#?}");
     }
     assert_eq!(IDENTICAL_TEXTS.len() + 1, BUILT_IN.len(), "each language is looked at");
 }
@@ -141,7 +141,7 @@ fn translations_use_the_punctuation_of_their_language() {
 /// Only `api.html` has words of its own: it shows a document that is written in English.
 #[test]
 fn templates_contain_no_hard_coded_text() {
-    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("server/templates");
+    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("web/templates");
     let in_directory =
         |path: PathBuf| std::fs::read_dir(path).expect("it is there").map(|entry| entry.expect("a file").path());
     let all = in_directory(templates.clone()).chain(in_directory(templates.join("account")));

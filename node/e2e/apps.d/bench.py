@@ -21,7 +21,7 @@ from harness.processes import Program as Program
 from harness.processes import run
 from playwright.sync_api import APIResponse, Error, Page, sync_playwright
 
-RECIPES = Path(__file__).resolve().parents[3] / "node/server/recipes"
+RECIPES = Path(__file__).resolve().parents[3] / "node/web/recipes"
 PASSWORD = "correct horse battery"
 NAME, EMAIL = "Eva Example", "eva@example.org"
 PATIENCE_S = int(os.environ.get("TIMEOUT", "60"))

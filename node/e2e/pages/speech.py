@@ -6,7 +6,7 @@ from pathlib import Path
 
 from playwright.sync_api import Locator, Page
 
-TEXTS = Path(__file__).resolve().parents[3] / "node/server/texts"
+TEXTS = Path(__file__).resolve().parents[3] / "node/web/texts"
 
 
 def plain(sentence):

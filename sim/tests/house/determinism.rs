@@ -4,14 +4,21 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// The code that runs on simulated hosts.
-const SIMULATED: &[&str] = &["node/server/src/", "sim/src/modes/", "sim/src/scripts/", "sim/src/workload/"];
+const SIMULATED: &[&str] = &[
+    "node/base/src/",
+    "node/server/src/",
+    "node/web/src/",
+    "sim/src/modes/",
+    "sim/src/scripts/",
+    "sim/src/workload/",
+];
 /// Parts of it that only run in real processes: the production side of ports.
 const NOT_SIMULATED: &[&str] = &[
-    "node/server/src/runtime/clock.rs",
-    "node/server/src/runtime/blocking_pool.rs",
-    "node/server/src/directory/",
-    "node/server/src/setup/first_start/",
-    "node/server/src/runtime/ports/mod.rs",
+    "node/base/src/runtime/clock.rs",
+    "node/server/src/blocking_pool.rs",
+    "node/base/src/directory/",
+    "node/web/src/setup/first_start/",
+    "node/base/src/ports/mod.rs",
     "node/server/src/storage/recording.rs",
     "node/server/src/storage/store/",
     "sim/src/modes/live/",
@@ -27,11 +34,11 @@ const FORBIDDEN: &[(&str, &str)] = &[
 ];
 /// The files that may open connections.
 const DIALING: &[&str] = &[
-    "node/server/src/net/dial.rs",
-    "node/server/src/net/fetch/route.rs",
-    "node/server/src/net/tcp.rs",
-    "node/server/src/cluster/link/session.rs",
-    "node/server/src/mail/smtp.rs",
+    "node/base/src/net/dial.rs",
+    "node/base/src/net/fetch/route.rs",
+    "node/base/src/net/tcp.rs",
+    "node/base/src/cluster/link/session.rs",
+    "node/base/src/mail/smtp.rs",
     "sim/src/modes/turmoil_mode/socket.rs",
 ];
 
@@ -66,7 +73,11 @@ fn simulated_code_has_no_source_of_nondeterminism() {
 
 #[test]
 fn the_node_opens_tcp_connections_in_one_place() {
-    let in_node = |file: &&Source| ["node/src/", "node/server/src/"].iter().any(|dir| file.path.starts_with(dir));
+    let in_node = |file: &&Source| {
+        ["node/src/", "node/base/src/", "node/server/src/", "node/web/src/"]
+            .iter()
+            .any(|dir| file.path.starts_with(dir))
+    };
     let mut findings = Vec::new();
     for file in source::project().iter().filter(in_node).filter(|file| !file.path.ends_with("/net/tcp.rs")) {
         for line in source::lines_with_word(&file.code, "TcpStream::connect") {
@@ -84,6 +95,6 @@ fn the_node_opens_tcp_connections_in_one_place() {
 #[test]
 fn threads_and_unbiased_select_are_found_in_simulated_code_only() {
     let text = "spawn_blocking(f);\nselect! {\n biased;\n}\ntokio::select! {\n a = b => {}\n}\n// HashMap\n";
-    assert_eq!(lines(&nondeterminism(&[Source::new("node/server/src/http/x.rs", text)])), [1, 5]);
+    assert_eq!(lines(&nondeterminism(&[Source::new("node/web/src/http/x.rs", text)])), [1, 5]);
     assert_eq!(nondeterminism(&[Source::new("node/src/cli/x.rs", text)]), []);
 }

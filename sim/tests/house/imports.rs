@@ -72,8 +72,13 @@ const CORE: &[(&str, &[&str])] = &[
 type Layers = &'static [&'static [&'static str]];
 
 /// The directory of each layered crate, with its layers.
-const LAYERED: &[(&str, Layers)] =
-    &[("node/server/src/", SERVER), ("sim/src/", TESTBED), ("sim/engine/src/", ENGINE_LAYERS)];
+const LAYERED: &[(&str, Layers)] = &[
+    ("node/server/src/", SERVER),
+    ("node/web/src/", WEB),
+    ("node/base/src/", BASE),
+    ("sim/src/", TESTBED),
+    ("sim/engine/src/", ENGINE_LAYERS),
+];
 
 const TESTBED: Layers = &[
     &["compat"],
@@ -112,42 +117,22 @@ const UPWARDS: &[(&str, &[&str])] = &[
     ("sim/src/workload", &["modes"]),
 ];
 
-/// A name with `::` is a module that is layered separately from its folder.
-const SERVER: Layers = &[
+const SERVER: Layers =
+    &[&["compat", "join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
+
+const WEB: Layers = &[&["compat", "http"], &["settings"], &["setup"], &["recipes"], &["i18n", "saml"]];
+
+const BASE: Layers = &[
     &["compat"],
-    &["cluster::join", "runtime::node"],
-    &["storage::backup_job"],
-    &["runtime::driver", "http", "storage::store"],
-    &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings", "ldap"],
-    &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],
-    &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::deployment", "mail"],
-    &["runtime::failure_delay"],
-    &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],
-    &["net::client", "runtime::handle", "i18n", "saml"],
-    &["runtime::clock", "net::dial", "telemetry", "pki::tls"],
-    &["pki::authority", "runtime::ports"],
+    &["acme", "certificate"],
+    &["backup", "cluster", "directory", "ldap", "mail"],
+    &["net"],
+    &["pki", "runtime"],
+    &["telemetry"],
+    &["ports"],
     &["config"],
-    &["cluster::cluster_file"],
-    &["crypto::identity", "pki::pem"],
-    &["crypto::provider", "crypto::secret_text"],
-    &[
-        "config::claim",
-        "crypto::jws",
-        "crypto::password",
-        "crypto::signature_cache",
-        "mail::message",
-        "net::callers",
-        "net::connection_limits",
-        "net::tcp",
-        "net::urls",
-        "net::write_timeout",
-        "pki::dn",
-        "pki::key_type",
-        "runtime::shutdown",
-        "runtime::task",
-        "storage::permissions",
-    ],
-    &["cluster", "crypto", "date", "net", "pki", "runtime", "setup", "storage"],
+    &["crypto"],
+    &["callers", "formats", "permissions"],
 ];
 
 /// The parts of the replica. Each gets what it needs as arguments.
@@ -393,13 +378,10 @@ fn a_part_that_sees_the_replica_is_found() {
 }
 
 #[test]
-fn an_import_between_http_and_store_is_found() {
-    let http = Source::new(
-        "node/server/src/http/token.rs",
-        "use http::Request;\nuse crate::runtime::handle;\nuse crate::storage::store::Rows;\n",
-    );
-    let store = Source::new("node/server/src/storage/store/mod.rs", "use super::super::http::render;\n");
-    assert_eq!(lines(&crate_layers(&[http, store], "node/server/src/", SERVER)), [3, 1]);
+fn an_import_between_driver_and_store_is_found() {
+    let driver = Source::new("node/server/src/driver.rs", "use std::sync::Arc;\nuse crate::storage::store::Rows;\n");
+    let store = Source::new("node/server/src/storage/store/mod.rs", "use super::super::driver::Driver;\n");
+    assert_eq!(lines(&crate_layers(&[driver, store], "node/server/src/", SERVER)), [2, 1]);
 }
 
 #[test]

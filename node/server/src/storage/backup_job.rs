@@ -9,12 +9,14 @@ use std::path::{Path, PathBuf};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use symbolon_core::time::Wall;
+use symbolon_server_base::backup::destination::record_backup;
+use symbolon_server_base::backup::{
+    ArchiveWriter, Backup, BackupCipher, DATABASE, FORMAT, Manifest, NodeFile, node_files,
+};
+use symbolon_server_base::config::Settings;
+use symbolon_server_base::crypto::identity::ProtectionKey;
+use symbolon_server_base::crypto::password;
 
-use crate::config::Settings;
-use crate::crypto::identity::ProtectionKey;
-use crate::crypto::password;
-use crate::storage::backup::destination::record_backup;
-use crate::storage::backup::{ArchiveWriter, Backup, BackupCipher, DATABASE, FORMAT, Manifest, NodeFile, node_files};
 use crate::storage::store;
 
 /// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes

@@ -1,7 +1,9 @@
-//! Durable data: the SQLite store, backups and recordings.
+//! Durable data: the SQLite store, the job that backs it up, and recordings.
 
-pub mod backup;
 pub mod backup_job;
-pub mod permissions;
 pub mod recording;
 pub mod store;
+
+// Released paths.
+#[doc(hidden)]
+pub use symbolon_server_base::{backup, permissions};

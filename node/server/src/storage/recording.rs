@@ -18,12 +18,11 @@ use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::{RecordedEvent, RecordingHeader, RecordingLine, VERSION};
 use symbolon_core::state::{CollectionInfo, View};
 use symbolon_core::time::Now;
+use symbolon_server_base::config::Settings;
+use symbolon_server_base::ports::{Clock, Observer, Ports};
+use symbolon_server_base::runtime::handle::Handle;
+use symbolon_server_base::runtime::shutdown::stopped;
 use tokio::sync::{Notify, watch};
-
-use crate::config::Settings;
-use crate::runtime::handle::Handle;
-use crate::runtime::ports::{Clock, Observer, Ports};
-use crate::runtime::shutdown::stopped;
 
 /// The maximum number of lines queued for the disk. If more pile up, the disk is too slow, and the recording stops.
 const QUEUE_CAPACITY: usize = 8192;

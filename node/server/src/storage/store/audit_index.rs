@@ -5,9 +5,9 @@
 //! Rows without a summary are searched one by one until [`maintain`] reaches them.
 
 use rusqlite::Connection;
+use symbolon_server_base::ports::{AuditSearch, LineKind, OriginFilter, SearchableEntry};
 
 use super::audit_filter::FilterBuilder;
-use crate::runtime::ports::{AuditSearch, LineKind, OriginFilter, SearchableEntry};
 
 /// A block with another version is summarized again.
 const VERSION: i64 = 1;

@@ -7,9 +7,9 @@ use symbolon_core::crdt::Digest;
 use symbolon_core::state::Identity;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_server_base::ports::{AuditLog, StoreError};
 
 use super::sqlite::classify;
-use crate::runtime::ports::{AuditLog, StoreError};
 
 /// The most rows in one transaction, during which the replica's commits wait.
 const BATCH_ROWS: i64 = 1000;

@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use rusqlite::Connection;
+use symbolon_server_base::ports::{AuditSearch, LineKind, LinePosition, OriginFilter, SearchableEntry};
 
 use super::audit_filter::Terms;
 use super::audit_index::{self, Span};
-use crate::runtime::ports::{AuditSearch, LineKind, LinePosition, OriginFilter, SearchableEntry};
 
 /// An entry's ID, time and JSON.
 type StoredLine = (i64, i64, Vec<u8>);

@@ -3,10 +3,10 @@
 use rusqlite::{Connection, OptionalExtension};
 use symbolon_core::wire::audit;
 use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_server_base::ports::{AuditExtent, LineKind, SearchableEntry};
 
 use super::audit_index;
 use super::audit_replication::{EXPIRED_UNTIL, stored_time};
-use crate::runtime::ports::{AuditExtent, LineKind, SearchableEntry};
 
 /// Creates the audit log table if it does not exist.
 pub(super) const CREATE_TABLE: &str =

@@ -10,11 +10,11 @@ use symbolon_core::replica::{BootError, Row, StoreVerifier, Table};
 use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
+use symbolon_server_base::ports::StoreError;
 
 use super::migration::{link_with_suffix, needs_migration, remove, remove_wal};
 use super::sqlite::{classify, connect, create_private, each_row, lock};
 use super::writer::upsert_sql;
-use crate::runtime::ports::StoreError;
 
 /// The suffix of a former database after a backup took its place.
 const REPLACED_SUFFIX: &str = "before-restore";

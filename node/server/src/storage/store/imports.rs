@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::imports::{self, ImportRecord};
-
-use crate::config::IMPORTS_EXTENSION;
-use crate::crypto::identity::write_over;
-use crate::runtime::ports::StoreError;
+use symbolon_server_base::config::IMPORTS_EXTENSION;
+use symbolon_server_base::crypto::identity::write_over;
+use symbolon_server_base::ports::StoreError;
 
 /// The path of the import record of the node with this peers file.
 pub(super) fn path_for(peers: &Path) -> PathBuf {

@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 use symbolon_core::replica::{Row, StoreCheck, Table};
+use symbolon_server_base::crypto::identity::write_over;
+use symbolon_server_base::ports::StoreError;
 
 use super::sqlite::{connect, create_private, each_row, prepare};
 use super::writer::upsert_sql;
-use crate::crypto::identity::write_over;
-use crate::runtime::ports::StoreError;
 
 /// The suffix of the former files, which are kept.
 const OLD_VERSION_SUFFIX: &str = "version-1";

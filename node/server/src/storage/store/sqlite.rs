@@ -12,16 +12,16 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
 use symbolon_core::wire::row;
+use symbolon_server_base::permissions::OTHERS;
+use symbolon_server_base::ports::{
+    AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
+};
 use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
 use super::writer::{Database, StoreWriter};
 use super::{audit_search, audit_table, imports, migration, pins};
-use crate::runtime::ports::{
-    AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
-};
-use crate::storage::permissions::OTHERS;
 
 /// The version of the tables, stored in `user_version`.
 const SCHEMA_VERSION: u32 = 1;

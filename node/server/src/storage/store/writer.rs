@@ -10,12 +10,12 @@ use rusqlite::{Connection, Transaction, TransactionBehavior};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Row, StoreVerifier, Table, WriteId};
 use symbolon_core::wire::row::META_KEY;
+use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
 use super::sqlite::{classify, connect, each_row};
 use super::{audit_index, audit_table, imports, pins};
-use crate::runtime::ports::{BoxFuture, Store, StoreError, StoreReport};
 
 /// A transaction with this many rows takes no further batches.
 const MAX_GROUP_ROWS: usize = 4096;

@@ -1,0 +1,107 @@
+//! Where a node keeps its scheduled backups, and when it was last backed up. All paths come from the node's own
+//! configuration, never from the cluster's settings.
+
+use std::fs::{self, DirBuilder, OpenOptions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
+
+use jiff::Timestamp;
+use rustix::fs::Access;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::time::Wall;
+
+use crate::config::Settings;
+use crate::crypto::identity::ProtectionKey;
+use crate::crypto::{password, secret_text};
+use crate::formats::date::{iso_date, time_of_day};
+
+/// An empty file in the data directory. Its modification time is readable even if another user made the backup.
+const MARKER: &str = "last-backup";
+/// The required free space, in sizes of the database: for the snapshot, the archive, and the database's own growth.
+const FREE_SPACE_FACTOR: u64 = 3;
+
+/// The directory of one node's scheduled backups. Other nodes and programs may use it too.
+pub struct Destination {
+    pub directory: PathBuf,
+    prefix: String,
+}
+
+impl Destination {
+    /// Creates the directory if necessary, but not its parent, which may be a volume that is not mounted.
+    pub fn open(settings: &Settings, node: NodeId) -> Result<Destination, String> {
+        let directory = settings.backup_dir.clone().unwrap_or_else(|| settings.data_dir.join("backups"));
+        let created = if directory.is_dir() { Ok(()) } else { DirBuilder::new().mode(0o700).create(&directory) };
+        match created.and_then(|()| rustix::fs::access(&directory, Access::WRITE_OK).map_err(io::Error::from)) {
+            Ok(()) => Ok(Destination { directory, prefix: format!("scheduled-{node}") }),
+            Err(problem) => Err(format!("node.backup_dir: {}: {problem}", directory.display())),
+        }
+    }
+
+    /// The name from which that of an unfinished backup is derived. It is constant, so a leftover is replaced.
+    pub fn staging(&self) -> PathBuf {
+        self.directory.join(&self.prefix)
+    }
+
+    /// The file of the backup that was made in this second.
+    pub fn file(&self, made: Wall) -> PathBuf {
+        let time = format!("{}T{}Z", iso_date(made), time_of_day(made)).replace(['-', ':'], "");
+        self.directory.join(format!("{}-{time}.tar", self.prefix))
+    }
+
+    /// The times of the regular files that have exactly the names of this node's scheduled backups.
+    pub fn list(&self) -> Result<Vec<Wall>, String> {
+        let made = |entry: &fs::DirEntry| {
+            let time: Timestamp =
+                entry.file_name().to_str()?.strip_suffix(".tar")?.rsplit('-').next()?.parse().ok()?;
+            let made = Wall::from_seconds(time.as_second().try_into().ok()?);
+            (entry.path() == self.file(made) && entry.file_type().ok()?.is_file()).then_some(made)
+        };
+        let entries = fs::read_dir(&self.directory).and_then(|entries| entries.collect::<io::Result<Vec<_>>>());
+        let entries =
+            entries.map_err(|problem| format!("node.backup_dir: {}: {problem}", self.directory.display()))?;
+        Ok(entries.iter().filter_map(made).collect())
+    }
+}
+
+/// Refuses a scheduled backup that could fill the database's disk.
+pub fn check_space(settings: &Settings) -> Result<(), String> {
+    let failed = |problem: io::Error| format!("node.data_dir: {}: {problem}", settings.data_dir.display());
+    let needed = fs::metadata(settings.database()).map_err(failed)?.len().saturating_mul(FREE_SPACE_FACTOR);
+    let disk = rustix::fs::statvfs(&settings.data_dir).map_err(|problem| failed(problem.into()))?;
+    if disk.f_bavail.saturating_mul(disk.f_frsize) < needed {
+        let size = needed.div_ceil(1 << 20);
+        return Err(format!(
+            "a backup requires {size} MiB of free space in the data directory: free some space there"
+        ));
+    }
+    Ok(())
+}
+
+/// The passphrase of scheduled backups, if they are full backups.
+pub fn scheduled_key(settings: &Settings) -> Result<Option<ProtectionKey>, String> {
+    let Some(path) = &settings.backup_key_file else { return Ok(None) };
+    let failed = |problem: String| format!("node.backup_key_file: {}: {problem}", path.display());
+    let bytes =
+        secret_text::read_raw(path, password::MAX_PASSWORD_BYTES as u64).map_err(|it| failed(it.to_string()))?;
+    let key = ProtectionKey::new(bytes).map_err(|problem| failed(problem.to_string()))?;
+    if key.is_short() {
+        return Err("the passphrase in node.backup_key_file is too short: use at least 12 bytes".to_owned());
+    }
+    Ok(Some(key))
+}
+
+/// When the node with this data directory was last backed up, on schedule or by a command.
+pub fn last_backup(data_dir: &Path) -> Option<Wall> {
+    let modified = fs::symlink_metadata(data_dir.join(MARKER)).ok()?.modified().ok()?;
+    Some(Wall::from_seconds(modified.duration_since(UNIX_EPOCH).ok()?.as_secs()))
+}
+
+/// Records a backup. The marker is replaced instead of opened, because root may own it, or may be the caller.
+pub fn record_backup(data_dir: &Path, made: Wall) -> io::Result<()> {
+    let path = data_dir.join(MARKER);
+    fs::remove_file(&path).unwrap_or_default();
+    let marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
+    marker.set_modified(UNIX_EPOCH + Duration::from_millis(made.0))
+}

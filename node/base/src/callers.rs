@@ -1,0 +1,197 @@
+//! Determines the client's address behind load balancers and proxies. A TCP load balancer starts each connection with
+//! a PROXY header (version 1 or 2), and an HTTP proxy adds `X-Forwarded-For` to each request. Only configured
+//! balancers and proxies are trusted.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use hyper::HeaderMap;
+use tokio::io::{AsyncRead, AsyncReadExt};
+
+/// The first bytes of a version 2 PROXY header.
+const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
+/// The PROXY header of a connection that a load balancer opens for itself.
+pub const PROXY_UNKNOWN_HEADER: &[u8] = b"PROXY UNKNOWN\r\n";
+/// The maximum length of a version 1 PROXY header in bytes, including the line ending.
+const MAX_LINE_BYTES: usize = 107;
+/// The maximum number of bytes after the fixed part of a version 2 PROXY header: addresses and extensions.
+const MAX_V2_PAYLOAD_BYTES: usize = 4096;
+
+/// The load balancers and proxies in front of this node, as the configuration names them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TrustedProxies {
+    /// The load balancers whose PROXY headers are trusted.
+    pub balancers: Vec<Network>,
+    /// Proxies that name the caller of each request in `X-Forwarded-For`.
+    pub proxies: Vec<Network>,
+    /// Whether callers connect without a proxy, so that the address of a connection is that of the caller.
+    pub are_direct: bool,
+}
+
+/// An IP network: all addresses that share a prefix.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Network {
+    base: IpAddr,
+    prefix_len: u32,
+}
+
+impl TrustedProxies {
+    /// Whether the addresses that this node sees are those of real clients, and not of an unconfigured proxy.
+    pub fn are_known(&self) -> bool {
+        self.are_direct || !self.balancers.is_empty() || !self.proxies.is_empty()
+    }
+
+    pub fn is_balancer(&self, address: IpAddr) -> bool {
+        self.balancers.iter().any(|balancer| balancer.contains(address))
+    }
+
+    /// Whether this is the address of a proxy that names callers in each request.
+    fn is_proxy(&self, address: IpAddr) -> bool {
+        self.proxies.iter().any(|proxy| proxy.contains(address))
+    }
+
+    /// Whether this is the address of a load balancer or proxy, which keeps connections open for later requests of any caller.
+    pub(crate) fn keep_connections(&self, address: IpAddr) -> bool {
+        self.is_balancer(address) || self.is_proxy(address)
+    }
+
+    /// The caller who sent a request. Each proxy appends the address from which it got the request to `X-Forwarded-For`, and callers can write
+    /// anything before that. So the caller is the last address there that is not a proxy of the configuration.
+    pub fn behind(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
+        let mut caller = peer;
+        let lines = headers.get_all("x-forwarded-for").iter().rev();
+        let mut hops = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
+        while self.is_proxy(caller.ip())
+            && let Some(next) = hops.next().and_then(parse_forwarded_address)
+        {
+            caller = next;
+        }
+        caller
+    }
+
+    /// The caller behind a new connection. For a connection that a load balancer opened for itself, such as a health check, it is the balancer.
+    ///
+    /// # Errors
+    /// The balancer did not send a valid PROXY header.
+    pub(crate) async fn read_client_address(
+        &self,
+        stream: &mut (impl AsyncRead + Unpin),
+        peer: SocketAddr,
+    ) -> Result<SocketAddr, &'static str> {
+        match self.is_balancer(peer.ip()) {
+            true => Ok(parse_proxy_header(&read_proxy_header(stream).await?)?.unwrap_or(peer)),
+            false => Ok(peer),
+        }
+    }
+}
+
+impl Network {
+    /// Reads an address, or a network such as `10.0.0.0/8`.
+    pub fn parse(text: &str) -> Option<Network> {
+        let (first, bits) = text.split_once('/').map_or((text, None), |(first, bits)| (first, Some(bits)));
+        let first = first.parse::<IpAddr>().ok()?.to_canonical();
+        let max_bits = if first.is_ipv4() { 32 } else { 128 };
+        let bits = bits.map_or(Some(max_bits), |bits| bits.parse().ok())?;
+        (bits <= max_bits).then_some(Network { base: first, prefix_len: bits })
+    }
+
+    fn contains(&self, address: IpAddr) -> bool {
+        let same = |one: u128, other: u128, max_bits: u32| {
+            (one ^ other).checked_shr(max_bits - self.prefix_len).unwrap_or(0) == 0
+        };
+        match (self.base, address.to_canonical()) {
+            (IpAddr::V4(first), IpAddr::V4(address)) => same(u32::from(first).into(), u32::from(address).into(), 32),
+            (IpAddr::V6(first), IpAddr::V6(address)) => same(first.into(), address.into(), 128),
+            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
+        }
+    }
+}
+
+/// Reads an address as proxies write it, some of them with a port.
+fn parse_forwarded_address(text: &str) -> Option<SocketAddr> {
+    let text = text.trim().trim_matches('"');
+    let without_port =
+        text.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>().map(|ip| SocketAddr::new(ip, 0));
+    without_port.or_else(|_| text.parse()).ok()
+}
+
+/// Reads the PROXY header from a stream, and no byte after it.
+async fn read_proxy_header(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, &'static str> {
+    const TRUNCATED: &str = "the connection closed before the PROXY header was complete";
+    let mut header = vec![0; SIGNATURE.len()];
+    stream.read_exact(&mut header).await.map_err(|_| TRUNCATED)?;
+    if header == SIGNATURE {
+        header.resize(16, 0);
+        stream.read_exact(&mut header[12..]).await.map_err(|_| TRUNCATED)?;
+        let rest = usize::from(u16::from_be_bytes([header[14], header[15]]));
+        if rest > MAX_V2_PAYLOAD_BYTES {
+            return Err("the PROXY header is too long");
+        }
+        header.resize(16 + rest, 0);
+        stream.read_exact(&mut header[16..]).await.map_err(|_| TRUNCATED)?;
+        return Ok(header);
+    }
+    while header.starts_with(b"PROXY ") && !header.ends_with(b"\r\n") {
+        if header.len() == MAX_LINE_BYTES {
+            return Err("the PROXY header is too long");
+        }
+        header.push(stream.read_u8().await.map_err(|_| TRUNCATED)?);
+    }
+    Ok(header)
+}
+
+/// Parses a PROXY header. `None`: the load balancer opened the connection for itself.
+///
+/// # Errors
+/// The bytes are not a valid PROXY header.
+pub fn parse_proxy_header(header: &[u8]) -> Result<Option<SocketAddr>, &'static str> {
+    match header.strip_prefix(SIGNATURE) {
+        Some(binary) => parse_v2(binary).ok_or("the PROXY version 2 header is malformed"),
+        None => parse_v1(header).ok_or("the PROXY header is missing or malformed"),
+    }
+}
+
+/// Parses a version 1 header, such as `PROXY TCP4 192.0.2.1 198.51.100.1 56324 443`.
+fn parse_v1(line: &[u8]) -> Option<Option<SocketAddr>> {
+    let line = std::str::from_utf8(line).ok()?.strip_prefix("PROXY ")?.strip_suffix("\r\n")?;
+    let words: Vec<&str> = line.split(' ').collect();
+    match words[..] {
+        ["UNKNOWN", ..] => Some(None),
+        ["TCP4", from, _, port, _] => Some(Some((from.parse::<Ipv4Addr>().ok()?, port.parse().ok()?).into())),
+        ["TCP6", from, _, port, _] => Some(Some((from.parse::<Ipv6Addr>().ok()?, port.parse().ok()?).into())),
+        _ => None,
+    }
+}
+
+/// Parses a header of version 2 after its signature: version and command, family, length, both addresses, both ports, and extensions, which are
+/// ignored.
+fn parse_v2(header: &[u8]) -> Option<Option<SocketAddr>> {
+    const LOCAL: u8 = 0x20;
+    const PROXIED: u8 = 0x21;
+    const TCP4: u8 = 0x11;
+    const TCP6: u8 = 0x21;
+    let (&[command, family, high, low], rest) = header.split_first_chunk::<4>()?;
+    if rest.len() != usize::from(u16::from_be_bytes([high, low])) {
+        return None;
+    }
+    let port = |at: usize| Some(u16::from_be_bytes([*rest.get(at)?, *rest.get(at + 1)?]));
+    match (command, family) {
+        (LOCAL, _) => Some(None),
+        (PROXIED, TCP4) => Some(Some((*rest.first_chunk::<4>()?, port(8)?).into())),
+        (PROXIED, TCP6) => Some(Some((*rest.first_chunk::<16>()?, port(32)?).into())),
+        // Other address families, such as Unix sockets, carry no IP address.
+        (PROXIED, _) => Some(None),
+        _ => None,
+    }
+}
+
+/// The network that belongs to one caller: an IPv4 address, or the first 64 bits of an IPv6 address.
+pub fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V4(address) => IpAddr::V4(address),
+        IpAddr::V6(address) => IpAddr::V6((u128::from(address) >> 64 << 64).into()),
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{PROXY_UNKNOWN_HEADER as NOBODY_BEHIND, TrustedProxies as Callers, parse_proxy_header as named};

@@ -1,0 +1,66 @@
+//! The accepting side of the replica link: each connection gets a slot, and a few seconds to prove that it comes from a member.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+
+use super::LinkContext;
+use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
+use super::slots::Slots;
+use crate::callers::network;
+use crate::net::dial::Stream;
+use crate::runtime::shutdown::stopped;
+
+/// The pause after `accept` failed, which usually means that no file descriptor is free.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// The handshakes in flight. Each ends when the other half of its channel is dropped.
+type InFlight = Mutex<Slots<oneshot::Sender<()>>>;
+
+/// Accepts links until `stop` becomes true, then ends them.
+pub(super) async fn accept(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
+    let slots = Arc::new(InFlight::default());
+    let mut connections = JoinSet::new();
+    loop {
+        let accepted = tokio::select! {
+            biased;
+            () = stopped(&mut stop) => return,
+            Some(_) = connections.join_next() => continue,
+            accepted = context.sessions.accept() => accepted,
+        };
+        match accepted {
+            Ok((stream, from)) => {
+                connections.spawn(connection(context.clone(), stream, from, slots.clone()));
+            }
+            Err(problem) => {
+                tracing::warn!(%problem, "cannot accept a replica link connection");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}
+
+async fn connection(context: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
+    let ((end, ended), address) = (oneshot::channel(), network(from));
+    let slot = lock(&slots).take(address, context.is_known(address), end);
+    let broken = |problem: &str| Err((None, HandshakeError::Broken(problem.to_owned())));
+    let outcome = tokio::select! {
+        biased;
+        _ = ended => broken("the handshake was dropped to make room for other connections"),
+        outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, context.accept_handshake(stream, from)) => {
+            outcome.unwrap_or_else(|_| broken("the handshake timed out"))
+        }
+    };
+    lock(&slots).leave(slot);
+    match outcome {
+        Ok(opened) => context.run_link(Side::Responder, opened).await,
+        Err((peer, failed)) => context.handshakes.failed(Side::Responder, peer, &failed),
+    }
+}
+
+fn lock(slots: &InFlight) -> MutexGuard<'_, Slots<oneshot::Sender<()>>> {
+    slots.lock().unwrap_or_else(PoisonError::into_inner)
+}

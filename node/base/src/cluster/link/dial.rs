@@ -1,0 +1,118 @@
+//! The connecting side of the replica link: opens links to the members that this node has to call, and ends links that are no longer valid.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use symbolon_core::admission;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::link::{Party, reconnect_delay};
+use symbolon_core::state::{PinnedPeer, View};
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::Instant;
+
+use super::LinkContext;
+use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
+use crate::callers::network;
+use crate::runtime::shutdown::stopped;
+
+/// The pause between two checks of the links.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// A link that lasted this long counts as stable. After a shorter link, the pause before redialling grows.
+const STABLE_AFTER: Duration = Duration::from_secs(10);
+
+struct DialState {
+    failures: u32,
+    not_before: Instant,
+    /// The task of the last connection attempt, which runs as long as its link is open.
+    last: AbortHandle,
+}
+
+/// Maintains the outgoing links until `stop` becomes true.
+pub(super) async fn maintain(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
+    let mut calls: BTreeMap<NodeId, DialState> = BTreeMap::new();
+    let mut tasks = JoinSet::new();
+    loop {
+        context.sweep();
+        for (peer, endpoint) in context.peers_to_dial() {
+            let earlier = calls.get(&peer.node);
+            if earlier.is_some_and(|calls| !calls.last.is_finished() || calls.not_before > Instant::now()) {
+                continue;
+            }
+            let (node, failures) = (peer.node, earlier.map_or(0, |calls| calls.failures));
+            let last = tasks.spawn(dial_peer(context.clone(), peer, endpoint));
+            calls.insert(node, DialState { failures, not_before: Instant::now(), last });
+        }
+        tokio::select! {
+            biased;
+            () = stopped(&mut stop) => return,
+            Some(ended) = tasks.join_next() => {
+                let Some((calls, lasted)) = ended.ok().and_then(|(peer, lasted)| Some((calls.get_mut(&peer)?, lasted))) else { continue };
+                calls.failures = if lasted > STABLE_AFTER { 1 } else { calls.failures + 1 };
+                calls.not_before = Instant::now() + reconnect_delay(calls.failures, context.crypto.bytes::<1>()[0]);
+            }
+            () = context.links.changed.notified() => calls.retain(|_, calls| !calls.last.is_finished()),
+            () = tokio::time::sleep(SWEEP_INTERVAL) => {}
+        }
+    }
+}
+
+/// Calls a peer, and keeps the link until it ends. Returns how long the link lasted.
+async fn dial_peer(context: Arc<LinkContext>, peer: Arc<PinnedPeer>, endpoint: Arc<str>) -> (NodeId, Duration) {
+    let outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, context.dial(peer.clone(), endpoint)).await;
+    let begun = Instant::now();
+    match outcome.unwrap_or_else(|_| Err(HandshakeError::Broken("the handshake timed out".to_owned()))) {
+        Ok(opened) => context.run_link(Side::Initiator, opened).await,
+        Err(failed) => context.handshakes.failed(Side::Initiator, Some(peer.node), &failed),
+    }
+    (peer.node, begun.elapsed())
+}
+
+impl LinkContext {
+    /// Ends links with nodes that are no longer members, and links that the present secrets do not allow. Notes the addresses of members.
+    fn sweep(&self) {
+        let (view, secrets) = (self.handle.view(), self.links.secrets.load());
+        let open = self.links.all();
+        for link in &open {
+            let is_member = view.pinned.get(&link.peer).is_some_and(|peer| admission::may_speak(&view, peer));
+            if !is_member {
+                link.end();
+            } else if !secrets.still_accepts(link.proof) {
+                link.close_gracefully();
+            }
+        }
+        self.handshakes.links(open.len());
+        let mut known = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        known.retain(|node| view.pinned.contains_key(node));
+        for node in view.pinned.keys() {
+            let seen = open.iter().find(|link| link.peer == *node).map(|link| network(link.address));
+            known.learn(*node, advertised_address(&view, *node), seen);
+        }
+    }
+
+    /// The members that this node must dial and has no link with, each with its address.
+    fn peers_to_dial(&self) -> Vec<(Arc<PinnedPeer>, Arc<str>)> {
+        let view = self.handle.view();
+        let own = view.identity.node;
+        let peers = view.pinned.values().filter(|peer| {
+            Party::calls(own, peer.node)
+                && self.links.link_to(peer.node).is_none()
+                && admission::may_speak(&view, peer)
+        });
+        let placed = peers.filter_map(|peer| Some((peer.clone(), view.nodes.get(&peer.node)?.link.clone())));
+        placed.filter(|(_, endpoint)| !endpoint.is_empty()).collect()
+    }
+
+    /// Returns true if a member is, or was, at this address.
+    pub(super) fn is_known(&self, address: IpAddr) -> bool {
+        self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner).has(address)
+    }
+}
+
+/// The IP address in a node's record; `None` if the record has a host name.
+fn advertised_address(view: &View, node: NodeId) -> Option<IpAddr> {
+    let (host, _) = view.nodes.get(&node)?.link.rsplit_once(':')?;
+    host.trim_start_matches('[').trim_end_matches(']').parse().ok().map(network)
+}

@@ -1,0 +1,185 @@
+//! The replica link: connections that members keep to each other, on a port of its own. They carry the same sealed frames as HTTP. Frames to peers
+//! without a link go over HTTP.
+//!
+//! [`Links`] is the network port of the node. [`LinkEndpoint::run`] accepts connections, and opens those that this node has to open.
+
+mod accept;
+mod connection;
+mod dial;
+mod handshake;
+mod session;
+mod slots;
+mod tls;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use rustls::ClientConfig;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::Crypto;
+use symbolon_core::link::{RequestTarget, Secrets, Status, VerifiedRequest};
+use tokio::sync::{Notify, watch};
+
+use self::handshake::HandshakeLog;
+use crate::cluster::peer_http::QUERY_PATH;
+use crate::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
+use crate::runtime::handle::Handle;
+use crate::telemetry::Metrics;
+
+pub use self::connection::{HEAD_BYTES, Link, MAX_IN_FLIGHT, Outbox};
+pub use self::session::{Session, Sessions, TlsSessions};
+pub use self::slots::{MAX_HANDSHAKES, MAX_PER_ADDRESS, MemberAddresses, Slots};
+pub use self::tls::{ALPN, Identity, exporter, is_member};
+
+/// The pause between two log lines about requests that do not prove the link secret.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The open links of a node, and HTTP for peers without a link.
+pub struct Links {
+    http: Arc<dyn Net>,
+    secrets: Arc<ArcSwap<Secrets>>,
+    open: Mutex<BTreeMap<NodeId, Arc<Link>>>,
+    /// When a refused request was logged last.
+    refusal_logged_at: Mutex<Option<tokio::time::Instant>>,
+    /// Notified when the secrets have changed, so that peers are called again at once.
+    changed: Notify,
+}
+
+/// A node's endpoint for replica links, before it is started.
+pub struct LinkEndpoint {
+    pub sessions: Arc<dyn Sessions>,
+    pub links: Arc<Links>,
+    /// The source of randomness.
+    pub crypto: Crypto,
+}
+
+/// State shared by the accepting and dialing tasks.
+struct LinkContext {
+    links: Arc<Links>,
+    sessions: Arc<dyn Sessions>,
+    handle: Handle,
+    handshakes: HandshakeLog,
+    crypto: Crypto,
+    /// The addresses of members, by their records and by their earlier links.
+    member_addresses: Mutex<MemberAddresses>,
+}
+
+impl Links {
+    /// Begins without links. Frames to peers without a link go over `http`.
+    pub fn new(http: Arc<dyn Net>, secrets: Secrets) -> Arc<Links> {
+        let (secrets, changed) = (Arc::new(ArcSwap::from_pointee(secrets)), Notify::new());
+        Arc::new(Links { http, secrets, open: Mutex::default(), refusal_logged_at: Mutex::default(), changed })
+    }
+
+    /// Replaces the link secrets. Links that the new secrets do not allow are ended.
+    pub fn change_secrets(&self, secrets: Secrets) {
+        self.secrets.store(Arc::new(secrets));
+        self.changed.notify_one();
+    }
+
+    /// Checks the link secret in the header of an HTTP request. `None` if the header does not prove the secret and no
+    /// proof is required.
+    ///
+    /// # Errors
+    /// The header has to prove the secret, and does not.
+    pub fn admit(&self, place: RequestTarget<'_>, header: Option<&[u8]>) -> Result<Option<VerifiedRequest>, Status> {
+        let admitted = self.secrets.load().admit(place, header);
+        if let Err(status) = &admitted {
+            self.log_refusal(*status);
+        }
+        admitted
+    }
+
+    /// Logs that requests do not prove the link secret: once a minute at most, since anybody can send such requests.
+    fn log_refusal(&self, status: Status) {
+        let mut logged_at = self.refusal_logged_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged_at.is_some_and(|at| at.elapsed() < REFUSAL_LOG_INTERVAL) {
+            return;
+        }
+        *logged_at = Some(tokio::time::Instant::now());
+        let reason = status.name();
+        match status {
+            Status::MacMismatch => {
+                tracing::warn!(
+                    reason,
+                    "rejected a node with a different link secret: link.secret_file must contain the same secret on \
+                     all nodes"
+                );
+            }
+            _ => tracing::info!(reason, "rejected a request without the link secret"),
+        }
+    }
+
+    /// The members with which a link is open.
+    pub fn peers(&self) -> Vec<NodeId> {
+        self.open().keys().copied().collect()
+    }
+
+    fn all(&self) -> Vec<Arc<Link>> {
+        self.open().values().cloned().collect()
+    }
+
+    fn link_to(&self, peer: NodeId) -> Option<Arc<Link>> {
+        self.open().get(&peer).cloned()
+    }
+
+    /// Registers a link, and closes any earlier link with the same peer, since there is only one per peer.
+    fn register(&self, link: Arc<Link>) {
+        if let Some(former) = self.open().insert(link.peer, link) {
+            former.end();
+        }
+    }
+
+    fn unregister(&self, link: &Arc<Link>) {
+        let mut open = self.open();
+        if open.get(&link.peer).is_some_and(|kept| Arc::ptr_eq(kept, link)) {
+            open.remove(&link.peer);
+        }
+    }
+
+    fn open(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Link>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Net for Links {
+    fn exchange(&self, mut request: PeerRequest) -> BoxFuture<Result<Vec<u8>, NetError>> {
+        // Queries go over HTTP: links deliver frames to the replica, which does not answer queries.
+        let link = self.link_to(request.peer).filter(|_| request.path != QUERY_PATH);
+        let (http, secrets) = (self.http.clone(), self.secrets.clone());
+        Box::pin(async move {
+            if let Some(link) = link {
+                let begun = tokio::time::Instant::now();
+                if let Some(outcome) = link.exchange(&request).await {
+                    return outcome;
+                }
+                // The link is busy or has ended. The frame can be sent again, because a peer refuses one that it has already received.
+                request.timeout = request.timeout.saturating_sub(begun.elapsed());
+            }
+            let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;
+            request.proof =
+                secrets.load().sign_request(RequestTarget { to: request.peer.0, path: request.path }, frame);
+            http.exchange(request).await
+        })
+    }
+
+    fn trust(&self, tls: Arc<ClientConfig>) {
+        self.http.trust(tls);
+    }
+}
+
+impl LinkEndpoint {
+    /// Opens and keeps links until `stop` becomes true.
+    pub async fn run(self, handle: Handle, meters: Arc<Metrics>, stop: watch::Receiver<bool>) {
+        let LinkEndpoint { sessions, links, crypto } = self;
+        let (handshakes, known) = (HandshakeLog::new(meters), Mutex::default());
+        let context = Arc::new(LinkContext { links, sessions, handle, handshakes, crypto, member_addresses: known });
+        tokio::join!(accept::accept(&context, stop.clone()), dial::maintain(&context, stop.clone()));
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{LinkEndpoint as Port, MAX_IN_FLIGHT as MAX_AT_ONCE, MAX_PER_ADDRESS as MAX_FOR_ONE_ADDRESS};

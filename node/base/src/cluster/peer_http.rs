@@ -1,0 +1,175 @@
+//! The production network: sends frames to peers over HTTP/1.1, with TLS or plain TCP, and keeps one idle connection
+//! to each peer. Frames are opaque bytes here.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::{HeaderMap, Request, Response, header};
+use rustls::ClientConfig;
+use symbolon_core::config::MAX_PEERS;
+use symbolon_core::fault::Reject;
+use symbolon_core::link::Status;
+
+use crate::net::dial::{Connection, Dial, Dialler, Target};
+use crate::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
+
+/// The content type of frames (RFC 8551, section 3.2.2).
+pub const FRAME_TYPE: &str = "application/pkcs7-mime";
+/// The endpoint for queries between members that the replica does not answer.
+pub const QUERY_PATH: &str = "/api/gossip/query";
+/// The header with the sender's node id. It only serves logs and limits, since the frame itself proves its sender.
+pub const NODE_ID_HEADER: &str = "x-symbolon-node-id";
+/// The header with the encrypted request for a wrapping key.
+pub const FRAME_HEADER: &str = "x-symbolon-frame";
+/// The header that proves the secret of the replica link, in requests and in answers.
+pub const SECRET_HEADER: &str = "x-symbolon-secret";
+/// The longest body of an error reply that is read, in bytes.
+const MAX_REFUSAL_BYTES: usize = 1024;
+/// Kept connections are not used after this idle time. It is shorter than the server's timeout, because a request on
+/// a connection that the peer is closing would fail.
+const MAX_IDLE: Duration = Duration::from_secs(60);
+
+/// Exchanges frames with peers over HTTP.
+pub struct HttpNet {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    dialler: Dialler,
+    idle: Mutex<BTreeMap<Arc<str>, (Connection, tokio::time::Instant)>>,
+}
+
+impl HttpNet {
+    /// Connects through `dial`. Peers must have a certificate that `tls` trusts.
+    pub fn new(dial: Arc<dyn Dial>, tls: Arc<ClientConfig>) -> HttpNet {
+        HttpNet { inner: Arc::new(Inner { dialler: Dialler::new(dial, tls), idle: Mutex::default() }) }
+    }
+}
+
+impl Net for HttpNet {
+    fn exchange(&self, request: PeerRequest) -> BoxFuture<Result<Vec<u8>, NetError>> {
+        let inner = self.inner.clone();
+        Box::pin(async move {
+            match tokio::time::timeout(request.timeout, inner.exchange(&request)).await {
+                Ok(outcome) => outcome,
+                Err(_) => Err(fault(format!("no response within {:?}", request.timeout))),
+            }
+        })
+    }
+
+    fn trust(&self, tls: Arc<ClientConfig>) {
+        self.inner.dialler.trust(tls);
+    }
+}
+
+impl Inner {
+    async fn exchange(&self, request: &PeerRequest) -> Result<Vec<u8>, NetError> {
+        let target = Target::parse(&request.origin).map_err(fault)?;
+        if let Some(mut pooled) = self.take_idle(&request.origin)
+            && let Ok(response) = pooled.send_request(build_request(request, &target)?).await
+        {
+            return self.read(request, pooled, response).await;
+        }
+        // There was no kept connection, or it was closed. The frame can be sent again, because a peer refuses one
+        // that it has already received.
+        let mut fresh = self.dialler.connect(&target).await.map_err(fault)?;
+        let response =
+            fresh.send_request(build_request(request, &target)?).await.map_err(|e| fault(e.to_string()))?;
+        self.read(request, fresh, response).await
+    }
+
+    async fn read(
+        &self,
+        request: &PeerRequest,
+        connection: Connection,
+        response: Response<Incoming>,
+    ) -> Result<Vec<u8>, NetError> {
+        let (head, body) = response.into_parts();
+        let success = head.status.is_success();
+        let limit = if success { request.max_reply_bytes } else { MAX_REFUSAL_BYTES };
+        let body = Limited::new(body, limit).collect().await.map(|body| body.to_bytes());
+        if body.is_ok() {
+            self.store_idle(&request.origin, connection);
+        }
+        match body {
+            Ok(bytes) if success => match verify_proof(request, &head.headers, &bytes) {
+                Ok(()) => Ok(bytes.into()),
+                Err(status) => Err(NetError {
+                    status: None,
+                    reason: Some(Reject::LinkSecret),
+                    problem: format!("{status}: the response was not authenticated with the link secret"),
+                }),
+            },
+            Err(problem) if success => Err(fault(format!("cannot read the response: {problem}"))),
+            body => Err(NetError {
+                status: Some(head.status.as_u16()),
+                reason: body.ok().as_deref().and_then(reason),
+                problem: head.status.to_string(),
+            }),
+        }
+    }
+
+    fn take_idle(&self, origin: &str) -> Option<Connection> {
+        let (connection, since) = self.idle().remove(origin)?;
+        (connection.is_ready() && since.elapsed() < MAX_IDLE).then_some(connection)
+    }
+
+    fn store_idle(&self, origin: &Arc<str>, connection: Connection) {
+        let mut idle = self.idle();
+        if idle.len() < MAX_PEERS || idle.contains_key(origin) {
+            idle.insert(origin.clone(), (connection, tokio::time::Instant::now()));
+        }
+    }
+
+    fn idle(&self) -> std::sync::MutexGuard<'_, BTreeMap<Arc<str>, (Connection, tokio::time::Instant)>> {
+        self.idle.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+}
+
+fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<Bytes>>, NetError> {
+    let mut builder = Request::builder()
+        .uri(request.path)
+        .header(header::HOST, &target.authority)
+        .header(header::ACCEPT, FRAME_TYPE)
+        .header(NODE_ID_HEADER, &request.node);
+    if let Some(proof) = &request.proof {
+        builder = builder.header(SECRET_HEADER, URL_SAFE_NO_PAD.encode(proof.header()));
+    }
+    match &request.payload {
+        Payload::Body(frame) => builder
+            .method("POST")
+            .header(header::CONTENT_TYPE, FRAME_TYPE)
+            .body(Full::new(Bytes::copy_from_slice(frame))),
+        Payload::Header(frame) => {
+            builder.method("GET").header(FRAME_HEADER, URL_SAFE_NO_PAD.encode(frame)).body(Full::default())
+        }
+    }
+    .map_err(|e| fault(e.to_string()))
+}
+
+/// Checks that the answer proves the link secret. An attacker who has the identity of a peer, and took its place in the network, may still lack the
+/// secret.
+fn verify_proof(request: &PeerRequest, headers: &HeaderMap, answer: &[u8]) -> Result<(), Status> {
+    let presented = headers.get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
+    request.proof.as_ref().map_or(Ok(()), |proof| proof.check(presented.as_deref(), answer))
+}
+
+fn reason(refusal: &[u8]) -> Option<Reject> {
+    let refusal: serde_json::Value = serde_json::from_slice(refusal).ok()?;
+    let reason = Reject::parse(refusal.get("error")?.as_str()?)?;
+    // A node that does not prove the link secret is refused as not admitted. The message then begins with the status of
+    // the handshake, which distinguishes this case from others.
+    let message = refusal.get("message").and_then(|message| message.as_str()).unwrap_or_default();
+    let is_of_secret = |status: Status| message.strip_prefix(status.name()).is_some_and(|rest| rest.starts_with(':'));
+    let lacks_secret = [Status::AuthRequired, Status::MacMismatch].into_iter().any(is_of_secret);
+    Some(if reason == Reject::NotAdmitted && lacks_secret { Reject::LinkSecret } else { reason })
+}
+
+fn fault(problem: String) -> NetError {
+    NetError { status: None, reason: None, problem }
+}

@@ -1,0 +1,180 @@
+//! The keys of each section of the replicated settings, derived from the option tables. Paths, and options that decide
+//! which nodes may join, come only from a node's own configuration.
+
+use serde_json::{Value, json};
+use symbolon_core::state::{GeneralKey, SectionName, SettingValue};
+
+use super::options::{self, OptionKind, OptionValue};
+use super::sections::table_of;
+use super::upstreams;
+
+/// The write-only keys, each with a description that mentions no file.
+const SECRETS: [(&str, &str); 5] = [
+    ("mail.password", "Password for `mail.user`."),
+    ("mail.oauth_client_secret", "Client secret for `mail.oauth_token_url`."),
+    (
+        "mail.oauth_refresh_token",
+        "Refresh token for `mail.oauth_token_url`. Without one, nodes use the client credentials grant.",
+    ),
+    ("directory.password", "Password for `directory.bind_dn`."),
+    ("upstream.client_secret", "Client secret that the provider assigned to this server."),
+];
+
+/// The options that name a file, and whose key contains that file's content.
+const UPLOADS: [(&str, Upload, &str); 4] = [
+    (
+        "mail.ca",
+        Upload::Pem,
+        "CA certificates used to verify the mail server, or the server's own certificate, in PEM format. Defaults to \
+         the system trust store.",
+    ),
+    (
+        "directory.ca",
+        Upload::Pem,
+        "CA certificates used to verify the LDAP servers, or the servers' own certificates, in PEM format. Defaults \
+         to the system trust store.",
+    ),
+    (
+        "pages.logo",
+        Upload::Image,
+        "Logo shown next to the site name: a PNG, JPEG, WebP or SVG image of at most 63 KiB, in base64.",
+    ),
+    ("pages.dark_logo", Upload::Image, "Logo for dark mode, with the same limits as `pages.logo`."),
+];
+
+/// The keys of the section `keycloak`, which a node's configuration cannot set: all nodes must use the same issuers.
+const KEYCLOAK: [(&str, OptionKind, &str); 2] = [
+    ("realms", OptionKind::List, "Names of the Keycloak realms whose URLs the nodes serve."),
+    (
+        "base_url",
+        OptionKind::Text,
+        "The part of Keycloak's issuer URL before `/realms`, such as `https://sso.example.org/auth`. Defaults to the \
+         origin of the cluster's issuer URL.",
+    ),
+];
+
+/// One key of a section.
+#[derive(Clone, Copy, Debug)]
+pub struct Field {
+    /// The key, without the name of its section.
+    pub key: &'static str,
+    /// The type of the value. It is never [`OptionKind::Path`].
+    pub kind: OptionKind,
+    /// The default, as it would be written in an environment variable.
+    pub default: &'static str,
+    /// Whether the value is write-only.
+    pub is_secret: bool,
+    /// Set if the value is the content of a file.
+    pub upload: Option<Upload>,
+    /// The types of provider to which the key applies; empty if it is not restricted.
+    pub types: &'static [&'static str],
+    /// A description for administrators.
+    pub description: &'static str,
+}
+
+/// The kind of file whose content a key contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Upload {
+    /// Certificates, as text.
+    Pem,
+    /// An image, in base64.
+    Image,
+}
+
+/// The keys of a section, in the order of the documentation.
+pub fn fields(section: &SectionName) -> Vec<Field> {
+    let table = table_of(section);
+    if let SectionName::Upstream(_) = section {
+        let known = upstreams::FIELDS.iter().filter(|field| field.key != "name");
+        return known.filter_map(|it| Field::of(table, it.key, it.kind, it.default, it.meaning)).collect();
+    }
+    if *section == SectionName::Keycloak {
+        return KEYCLOAK
+            .into_iter()
+            .filter_map(|(key, kind, about)| Field::of(table, key, kind, None, about))
+            .collect();
+    }
+    if let SectionName::General(section) = section {
+        let field = |key: &GeneralKey| {
+            let number = key.number.as_ref().map(|(unit, range)| options::number(unit, *range.start(), *range.end()));
+            let default = (!key.replaces_option).then_some(key.default);
+            Field::of(table, key.name, number.unwrap_or(OptionKind::Flag), default, key.about)
+        };
+        return section.keys().filter_map(field).collect();
+    }
+    let of_option = |option: &'static options::Opt| {
+        let key = option.key.strip_prefix(table)?.strip_prefix('.')?;
+        let is_local = key == "texts" || key.starts_with("nodes");
+        Field::of(table, key, option.kind, option.default, option.meaning).filter(|_| !is_local)
+    };
+    options::all().filter_map(of_option).collect()
+}
+
+impl Field {
+    /// `None` for a path that has no counterpart in the replicated settings.
+    fn of(
+        table: &str,
+        key: &'static str,
+        kind: OptionKind,
+        default: Option<&'static str>,
+        meaning: &'static str,
+    ) -> Option<Field> {
+        let is_this = |option: &str| option.split_once('.') == Some((table, key));
+        let secret = SECRETS.iter().find(|(option, _)| is_this(option));
+        let upload = UPLOADS.iter().find(|(option, ..)| is_this(option));
+        let field = Field {
+            key,
+            kind: if upload.is_some() { OptionKind::Text } else { kind },
+            default: default.unwrap_or_default(),
+            is_secret: secret.is_some(),
+            upload: upload.map(|(_, upload, _)| *upload),
+            types: if table == upstreams::SECTION { upstreams::types_of(key) } else { &[] },
+            description: secret.map(|(_, text)| *text).or(upload.map(|(.., text)| *text)).unwrap_or(meaning),
+        };
+        (field.kind != OptionKind::Path).then_some(field)
+    }
+
+    /// The default, as the admin API would represent it; null for a number without one.
+    pub fn default_value(&self) -> Value {
+        self.default_given().map_or(Value::Null, |given| to_json(&given.into()))
+    }
+
+    pub(super) fn default_given(&self) -> Option<OptionValue> {
+        self.kind.parse(self.default).ok()
+    }
+
+    /// Reads a value of the admin API; `None` for one that restores the default.
+    ///
+    /// # Errors
+    /// The value has another type. The message never repeats a secret.
+    pub fn read(&self, value: &Value) -> Result<Option<SettingValue>, String> {
+        let given = match value {
+            Value::Null => return Ok(None),
+            Value::String(text) if text.is_empty() => return Ok(None),
+            Value::String(text) => OptionValue::Text(text.clone()),
+            _ if self.is_secret => return Err("must be a string".to_owned()),
+            Value::Bool(flag) => OptionValue::Flag(*flag),
+            Value::Number(number) => OptionValue::Number(number.as_u64().ok_or_else(|| self.kind.expected(number))?),
+            Value::Array(items) => {
+                let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(str::to_owned)).collect();
+                OptionValue::List(texts.ok_or_else(|| self.kind.expected("an array with non-string values"))?)
+            }
+            Value::Object(_) => return Err(self.kind.expected("an object")),
+        };
+        self.kind.check(given).map(|given| Some(given.into())).map_err(|problem| match self.kind {
+            // Forms can translate this message, unlike that of the configuration file.
+            OptionKind::Number { min, max, .. } => format!("must be a whole number from {min} to {max}"),
+            _ => problem,
+        })
+    }
+}
+
+/// A value as the admin API represents it.
+pub fn to_json(value: &SettingValue) -> Value {
+    match value {
+        SettingValue::Text(text) => json!(text),
+        SettingValue::Flag(flag) => json!(flag),
+        SettingValue::Number(number) => json!(number),
+        SettingValue::List(items) => json!(items),
+    }
+}

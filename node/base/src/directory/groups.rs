@@ -1,0 +1,206 @@
+//! Resolves a user's LDAP groups: direct groups, the groups that contain those, and Active Directory's primary group.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use ldap3::{SearchEntry, ldap_escape};
+use symbolon_core::state::text::check_name;
+
+use super::server::{LdapSession, ServerKind, bytes, values};
+use crate::config;
+use crate::formats::dn::{self, Dn, normalize_value};
+
+/// The LDAP attributes of a person that are needed to find their groups.
+pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
+
+/// The most groups of one person that are read.
+pub(super) const MAX_GROUPS: usize = 1024;
+/// The deepest nesting of groups in groups that is followed.
+const MAX_DEPTH: usize = 16;
+/// The maximum number of groups in the filter of one LDAP search.
+const GROUPS_PER_SEARCH: usize = 50;
+/// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
+pub(super) const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
+
+/// The groups in Symbolon that a person gets by their groups in the directory.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Groups {
+    /// Groups of the directory that the configuration maps to other groups, spelled as in the configuration.
+    pub mapped: BTreeSet<String>,
+    /// Groups that keep their own names in Symbolon.
+    pub own: BTreeSet<String>,
+    /// Whether the HBAC rules allow the user.
+    pub has_hbac_access: bool,
+    /// Groups that would keep their names, if those were valid in Symbolon.
+    ignored: Vec<String>,
+}
+
+/// Finds a user's groups. It searches only if the configuration maps LDAP groups or subtrees.
+pub(super) async fn resolve(
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
+    user: &SearchEntry,
+) -> Result<Groups, String> {
+    if settings.groups.is_empty() && settings.group_branches.is_empty() {
+        return Ok(Groups::default());
+    }
+    let mut found = FoundGroups::default();
+    found.add(values(user, &settings.groups_attribute));
+    for base in bases(settings) {
+        match session.kind {
+            ServerKind::ActiveDirectory => found.add_in_chain(session, &base, user).await?,
+            ServerKind::Ds389 | ServerKind::Generic => found.walk(session, &base, user, settings).await?,
+        }
+    }
+    let groups = found.apply_mappings(settings);
+    for group in &groups.ignored {
+        tracing::warn!(group, "ignoring an LDAP group whose name is not a valid group name");
+    }
+    Ok(groups)
+}
+
+/// The search bases for groups: the configured subtrees, or the parent entries of the configured groups.
+pub(super) fn bases(settings: &config::DirectorySettings) -> Vec<String> {
+    let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
+    let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
+    let all = named.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
+    let mut bases: Vec<(Dn, &str)> = all.filter_map(|base| Some((Dn::parse(base)?, base))).collect();
+    bases.sort();
+    bases.dedup_by(|one, other| one.0 == other.0);
+    let is_covered = |base: &Dn| bases.iter().any(|(other, _)| other != base && base.is_within(other));
+    bases.iter().filter(|(base, _)| !is_covered(base)).map(|(_, text)| (*text).to_owned()).collect()
+}
+
+/// Groups of a person, each once.
+#[derive(Default)]
+pub(super) struct FoundGroups {
+    /// Groups with a distinguished name, as the directory writes it.
+    pub entries: BTreeMap<Dn, String>,
+    /// The names of all groups as text, also those that are no distinguished names.
+    folded_names: BTreeSet<String>,
+}
+
+impl FoundGroups {
+    /// Adds groups by their names. Returns those that are new.
+    pub(super) fn add<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Vec<String> {
+        let mut new = Vec::new();
+        for name in names {
+            self.folded_names.insert(normalize_value(name));
+            let Some(dn) = Dn::parse(name) else { continue };
+            if self.entries.insert(dn, name.to_owned()).is_none() {
+                new.push(name.to_owned());
+            }
+        }
+        new
+    }
+
+    async fn add_in_chain(
+        &mut self,
+        session: &mut LdapSession,
+        base: &str,
+        user: &SearchEntry,
+    ) -> Result<(), String> {
+        let mut filter = format!("(|({IN_CHAIN}={})", ldap_escape(user.dn.as_str()));
+        if let Some(sid) = primary_group(user) {
+            write!(filter, "(objectSid={sid})").expect("memory");
+            // The primary group may lie outside of `base`, and still be a member of groups below it.
+            let primary = search(session, domain(&user.dn), &format!("(objectSid={sid})")).await?;
+            for group in &primary {
+                write!(filter, "({IN_CHAIN}={})", ldap_escape(group.as_str())).expect("memory");
+            }
+        }
+        let found = search(session, base, &(filter + ")")).await?;
+        self.add(found.iter().map(String::as_str));
+        Ok(())
+    }
+
+    /// Looks for groups that name the person, then for those that name these groups, and so on.
+    async fn walk(
+        &mut self,
+        session: &mut LdapSession,
+        base: &str,
+        user: &SearchEntry,
+        settings: &config::DirectorySettings,
+    ) -> Result<(), String> {
+        // In 389 Directory Server, `memberOf` already includes nested groups.
+        if session.kind == ServerKind::Ds389 && settings.groups_base.is_empty() {
+            return Ok(());
+        }
+        let mut next: Vec<String> = self.entries.values().cloned().chain([user.dn.clone()]).collect();
+        let mut uid = values(user, "uid").next();
+        for _ in 0..MAX_DEPTH {
+            let mut found = Vec::new();
+            for batch in next.chunks(GROUPS_PER_SEARCH) {
+                found.extend(search(session, base, &member_filter(batch, uid.take())).await?);
+            }
+            next = self.add(found.iter().map(String::as_str));
+            if next.is_empty() {
+                return Ok(());
+            }
+            if self.entries.len() > MAX_GROUPS {
+                return Err(too_many());
+            }
+        }
+        Err(format!("groups are nested more than {MAX_DEPTH} levels deep"))
+    }
+
+    pub(super) fn apply_mappings(&self, settings: &config::DirectorySettings) -> Groups {
+        let is_member = |group: &str| {
+            Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn))
+                || self.folded_names.contains(&normalize_value(group))
+        };
+        let mapped =
+            settings.groups.iter().map(|(group, _)| group).filter(|group| is_member(group)).cloned().collect();
+        let branches: Vec<Dn> = settings.group_branches.iter().filter_map(|branch| Dn::parse(branch)).collect();
+        let below = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
+        let mut groups = Groups { mapped, ..Groups::default() };
+        for (_, name) in below {
+            match dn::common_name(name).filter(|group| check_name("group", group).is_ok()) {
+                Some(group) => groups.own.extend([group]),
+                None => groups.ignored.push(name.clone()),
+            }
+        }
+        groups
+    }
+}
+
+/// The names of all groups below `base` that match a filter.
+pub(super) async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
+    let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
+    Ok(found.into_iter().map(|group| group.dn).collect())
+}
+
+fn too_many() -> String {
+    format!("the user is a member of more than {MAX_GROUPS} groups, or of more than the server's size limit allows")
+}
+
+/// A filter for the groups that have one of these entries as a member, or a person by their `uid` (RFC 2307).
+pub(super) fn member_filter(entries: &[String], uid: Option<&str>) -> String {
+    let mut filter = "(|".to_owned();
+    for entry in entries {
+        let name = ldap_escape(entry.as_str());
+        write!(filter, "(member={name})(uniqueMember={name})").expect("memory");
+    }
+    if let Some(uid) = uid {
+        write!(filter, "(memberUid={})", ldap_escape(uid)).expect("memory");
+    }
+    filter + ")"
+}
+
+/// The part of a name in Active Directory that names the domain.
+pub(super) fn domain(name: &str) -> &str {
+    let at = name.to_ascii_lowercase().find(",dc=");
+    at.map_or(name, |at| &name[at + 1..])
+}
+
+/// The security identifier of the person's primary group, escaped for a filter: the person's own identifier with another last number. The group
+/// does not list the person as a member, and the person's attributes do not name the group.
+pub(super) fn primary_group(user: &SearchEntry) -> Option<String> {
+    let group: u32 = values(user, "primaryGroupID").next()?.parse().ok()?;
+    let (domain, _) = bytes(user, "objectSid")?.split_last_chunk::<4>()?;
+    let mut text = String::new();
+    for byte in domain.iter().chain(&group.to_le_bytes()) {
+        write!(text, "\\{byte:02x}").expect("memory");
+    }
+    Some(text)
+}

@@ -1,0 +1,149 @@
+//! The LDAP client, which verifies passwords and reads user attributes in an organization's directory, and Kerberos
+//! authentication. This module only fetches data; the core evaluates each response.
+
+mod account_status;
+mod group_cache;
+mod groups;
+mod hbac;
+mod hosts;
+pub mod kerberos;
+mod probe;
+mod server;
+mod survey;
+mod users;
+mod verdict;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
+use tokio::sync::Semaphore;
+
+use crate::config;
+use crate::crypto::secret_text;
+use crate::pki::tls::TlsError;
+use crate::ports::{self, BoxFuture, Clock};
+use crate::runtime::clock::SystemClock;
+
+pub use hosts::{load_saved, poll};
+use server::Servers;
+
+/// The number of queries that may wait for each connection to the directory.
+const QUEUED_PER_CONNECTION: usize = 8;
+
+/// Why the directory cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DirectoryError {
+    /// The CA certificates cannot be loaded.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The CA certificates of the replicated settings.
+    #[error("directory.ca: {0}")]
+    Ca(String),
+    /// The file with the password cannot be read.
+    #[error("directory.password_file: {path}: {problem}", path = path.display())]
+    Password { path: PathBuf, problem: String },
+    /// A keytab is configured in a build that cannot use it.
+    #[error(
+        "kerberos.keytab: this binary has no Kerberos support: build one with `cargo build --release --features \
+         symbolon-node/kerberos` or `make packages FEATURES=kerberos`, or remove the option"
+    )]
+    NoKerberos,
+}
+
+/// A directory that is asked over LDAP. Each query has a connection of its own.
+pub struct Ldap {
+    servers: Arc<Servers>,
+    settings: Arc<config::DirectorySettings>,
+    permits: Arc<Semaphore>,
+    in_flight: Arc<AtomicUsize>,
+}
+
+impl Ldap {
+    /// The directory of the configuration, if there is one. No request is sent yet, so a node also starts while the
+    /// directory is unreachable.
+    ///
+    /// # Errors
+    /// A file cannot be used.
+    pub fn of(settings: &config::DirectorySettings) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
+        if settings.urls.is_empty() {
+            return Ok(None);
+        }
+        let password = match (&settings.password.0, &settings.password_file) {
+            (given, Some(path)) if given.is_empty() => {
+                let wrong = |problem| DirectoryError::Password { path: path.clone(), problem };
+                secret_text::password(path).map_err(wrong)?
+            }
+            (given, _) => given.clone(),
+        };
+        let (permits, in_flight) = (Arc::new(Semaphore::new(settings.connections)), Arc::default());
+        let servers = Arc::new(Servers::new(settings, password)?);
+        Ok(Some(Arc::new(Ldap { servers, settings: Arc::new(settings.clone()), permits, in_flight })))
+    }
+}
+
+impl ports::Directory for Ldap {
+    fn attest(&self, query: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
+        let before = self.in_flight.fetch_add(1, Ordering::Relaxed);
+        let in_flight = QueryGuard(self.in_flight.clone());
+        if before >= self.settings.connections.saturating_mul(1 + QUEUED_PER_CONNECTION) {
+            return Box::pin(std::future::ready(None));
+        }
+        let (servers, settings, permits) = (self.servers.clone(), self.settings.clone(), self.permits.clone());
+        Box::pin(async move {
+            let _in_flight = in_flight;
+            let lookup = async {
+                let _permit = permits.acquire_owned().await.expect("the semaphore is never closed");
+                let now = SystemClock::default().now().wall;
+                servers.with_failover(|session| users::look_up(session, &settings, &query, now)).await
+            };
+            let response = with_timeout(settings.timeout, lookup).await.unwrap_or_else(|problem| {
+                tracing::warn!(problem, "LDAP user lookup failed");
+                DirectoryResponse::Silent
+            });
+            Some(response)
+        })
+    }
+
+    fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>> {
+        let (servers, settings) = (self.servers.clone(), self.settings.clone());
+        Box::pin(async move {
+            with_timeout(settings.timeout, servers.with_failover(|session| hosts::read(session, &settings))).await
+        })
+    }
+
+    fn probe(&self, user: Option<String>) -> Option<BoxFuture<ports::ProbeReport>> {
+        Some(Box::pin(probe::run(self.servers.clone(), self.settings.clone(), user)))
+    }
+
+    fn recheck_interval(&self) -> Option<Duration> {
+        Some(self.settings.recheck_interval)
+            .filter(|interval| !interval.is_zero() && !self.settings.people.is_empty())
+    }
+
+    fn survey(&self) -> Option<Box<dyn ports::DirectoryScan>> {
+        Some(Box::new(survey::LdapSurvey::new(self.servers.clone(), self.settings.clone())))
+    }
+}
+
+/// The time limit includes the wait for a connection, so that all callers get an error after the same time when the directory is down.
+async fn with_timeout<T>(timeout: Duration, lookup: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let in_time = tokio::time::timeout(timeout, lookup).await;
+    in_time.unwrap_or_else(|_| Err("no response within directory.timeout_ms".to_owned()))
+}
+
+/// Counts a directory query from its arrival until it was answered or given up.
+struct QueryGuard(Arc<AtomicUsize>);
+
+impl Drop for QueryGuard {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{load_saved as begin, poll as keep_asking};

@@ -1,0 +1,157 @@
+//! Reads all users of a recheck over one LDAP connection, with one search for each batch.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use ldap3::SearchEntry;
+use symbolon_core::login::{DirectoryAccount, DirectoryBatch};
+
+use super::group_cache::GroupCache;
+use super::hbac::Hbac;
+use super::server::{LdapSession, Servers};
+use super::{account_status, users};
+use crate::config::DirectorySettings;
+use crate::formats::dn::Dn;
+use crate::ports::{BoxFuture, Clock, DirectoryScan, PendingBatch};
+use crate::runtime::clock::SystemClock;
+
+pub(super) struct LdapSurvey {
+    servers: Arc<Servers>,
+    settings: Arc<DirectorySettings>,
+    /// The index of the server in use. A server that failed is not tried again during this survey.
+    server: usize,
+    session: Option<LdapSession>,
+    problems: Vec<String>,
+    groups: GroupCache,
+    /// The HBAC rules, once they have been read.
+    hbac: Option<Hbac>,
+    /// The mapped groups in which some user was found. They exist even if their entries are not readable.
+    used_groups: BTreeSet<String>,
+    /// Why groups could not be read. The survey continues without them, so that revocations do not depend on groups.
+    group_problem: Option<String>,
+}
+
+impl LdapSurvey {
+    pub(super) fn new(servers: Arc<Servers>, settings: Arc<DirectorySettings>) -> LdapSurvey {
+        LdapSurvey {
+            servers,
+            settings,
+            server: 0,
+            session: None,
+            problems: Vec::new(),
+            groups: GroupCache::default(),
+            hbac: None,
+            used_groups: BTreeSet::new(),
+            group_problem: None,
+        }
+    }
+
+    /// The open connection, or a new one to the first server that accepts it.
+    async fn take_session(&mut self) -> Result<LdapSession, String> {
+        if let Some(session) = self.session.take() {
+            return Ok(session);
+        }
+        while let Some(url) = self.settings.urls.get(self.server).cloned() {
+            match self.servers.connect(&url).await {
+                Ok(session) => return Ok(session),
+                Err(problem) => self.skip_server(&problem),
+            }
+        }
+        Err(self.problems.join("; "))
+    }
+
+    fn skip_server(&mut self, problem: &str) {
+        self.problems.push(format!("{}: {problem}", self.settings.urls[self.server]));
+        self.server += 1;
+    }
+
+    async fn read(&mut self, session: &mut LdapSession, subjects: &[String]) -> Result<DirectoryBatch, String> {
+        let settings = &users::with_defaults(&self.settings, session.kind);
+        let terms: Vec<String> = subjects.iter().map(|subject| users::id_terms(settings, subject)).collect();
+        let found =
+            session.search_any(&settings.people, &settings.filter, &terms, &users::user_attributes(settings)).await?;
+        let now = SystemClock::default().now().wall;
+        let (locked, active): (Vec<&SearchEntry>, Vec<&SearchEntry>) = found
+            .iter()
+            .filter(|entry| account_status::is_person(entry))
+            .partition(|entry| account_status::is_inactive(entry, now));
+        let mut batch = DirectoryBatch::default();
+        for person in locked {
+            batch.accounts.insert(users::subject(person, &settings.id)?, DirectoryAccount::Locked);
+        }
+        let mut groups = Vec::new();
+        if self.group_problem.is_none() {
+            match self.groups.resolve(session, settings, &active).await {
+                Ok(resolved) => groups = resolved,
+                Err(problem) => self.group_problem = Some(problem),
+            }
+        }
+        let hbac = match &mut self.hbac {
+            Some(hbac) => hbac,
+            unread => unread.insert(Hbac::read(session, settings).await?),
+        };
+        for (person, groups) in active.iter().zip(&mut groups) {
+            if let Some(groups) = groups {
+                groups.has_hbac_access = hbac.allows(session, person).await?;
+            }
+        }
+        for (index, person) in active.into_iter().enumerate() {
+            let groups = groups.get(index).and_then(Option::as_ref);
+            self.used_groups.extend(groups.into_iter().flat_map(|groups| groups.mapped.iter().cloned()));
+            let claims = groups.map(|groups| users::claims(person, settings, groups));
+            batch.accounts.insert(users::subject(person, &settings.id)?, DirectoryAccount::Active(claims));
+        }
+        if batch.accounts.is_empty() {
+            // Directories hide what the bind account may not read, and report no error.
+            let sample = session.sample(&settings.people, &settings.filter, &[settings.id.as_str()]).await?;
+            batch.is_directory_empty = !sample.iter().any(|entry| users::subject(entry, &settings.id).is_ok());
+        }
+        Ok(batch)
+    }
+
+    async fn missing_groups(&mut self) -> Result<Vec<String>, String> {
+        let settings = self.settings.clone();
+        let names: BTreeSet<&String> =
+            settings.groups.iter().map(|(name, _)| name).chain(&settings.group_branches).collect();
+        let mut missing = Vec::new();
+        for name in names {
+            // Other mappings match values of `directory.groups_attribute` that are not entries.
+            if self.used_groups.contains(name) || !Dn::parse(name).is_some_and(|dn| dn.is_deep()) {
+                continue;
+            }
+            let mut session = self.take_session().await?;
+            if session.read(name, &["1.1"]).await?.is_none() {
+                missing.push(name.clone());
+            }
+            self.session = Some(session);
+        }
+        Ok(missing)
+    }
+}
+
+impl DirectoryScan for LdapSurvey {
+    fn look_up<'a>(&'a mut self, subjects: &'a [String]) -> PendingBatch<'a> {
+        Box::pin(async move {
+            loop {
+                let mut session = self.take_session().await?;
+                match self.read(&mut session, subjects).await {
+                    Ok(batch) => {
+                        self.session = Some(session);
+                        return Ok(batch);
+                    }
+                    Err(problem) => self.skip_server(&problem),
+                }
+            }
+        })
+    }
+
+    fn finish(mut self: Box<Self>) -> BoxFuture<Result<Vec<String>, String>> {
+        Box::pin(async move {
+            match (self.group_problem.take(), self.hbac.take().and_then(|hbac| hbac.problem)) {
+                (Some(problem), _) => Err(format!("cannot read the groups in directory.groups: {problem}")),
+                (None, Some(problem)) => Err(format!("cannot read the HBAC rules, so they allow no user: {problem}")),
+                (None, None) => self.missing_groups().await,
+            }
+        })
+    }
+}

@@ -1,0 +1,26 @@
+//! Sends a message without queueing it, for callers that report its outcome and pace themselves.
+
+use std::sync::Arc;
+
+use super::{Mailer, QueuedMail, attempt, mask_address, redact, smtp};
+use crate::formats::mail_message::Message;
+use crate::ports::DeliveryError;
+
+impl Mailer {
+    /// Makes one attempt, and logs and counts its outcome. Returns whether the mail server confirmed the message. An
+    /// error contains no address or link.
+    pub async fn deliver(&self, mail: Message) -> Result<bool, DeliveryError> {
+        let report = QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false };
+        let Err(DeliveryError { is_final, problem }) = attempt(&*self.server, &self.send_slots, Arc::new(mail)).await
+        else {
+            report.finish("sent", "");
+            return Ok(true);
+        };
+        if smtp::is_unconfirmed(&problem) {
+            report.finish("unconfirmed", &problem);
+            return Ok(false);
+        }
+        report.finish("failed", &problem);
+        Err(DeliveryError { is_final, problem: redact(&problem) })
+    }
+}

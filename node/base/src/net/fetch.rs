@@ -1,0 +1,279 @@
+//! Outgoing HTTP requests to clients and providers: key sets, lists of redirect URIs, logout tokens and sign-ins. All of
+//! them pass one guard, so that a self-registered client cannot make this node call a host in its private network.
+
+mod cache;
+mod guard;
+mod route;
+mod service;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use hyper::body::Bytes;
+use hyper::header::HeaderValue;
+use hyper::http::request::Builder;
+use hyper::http::response::Parts;
+use hyper::{Request, StatusCode, header};
+use symbolon_core::request::{UpstreamRequest, UrlSource, WorkResult};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use self::cache::{Cache, Lifetime, MIN_INTERVAL};
+use self::guard::Guard;
+pub use self::guard::is_link_local;
+use self::route::Connector;
+pub(crate) use self::service::ServiceClient;
+use crate::config::ProxySettings;
+use crate::pki::tls::{self, TlsError};
+
+/// The longest document that is read, in bytes.
+const MAX_BYTES: usize = 64 << 10;
+/// The same for responses of upstream providers. A full page of GitHub teams has several hundred kilobytes.
+const MAX_PROVIDER_BYTES: usize = 1 << 20;
+/// The `Accept` header of most requests.
+const PREFERS_JSON: &str = "application/json, */*;q=0.5";
+/// The total time for connecting, sending the request and reading the response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The maximum number of documents that are fetched concurrently, for each [`UrlSource`].
+const MAX_CONCURRENT: usize = 16;
+
+/// The HTTP client for requests to apps and upstream providers, with caches and SSRF protection.
+pub struct Fetcher {
+    connector: Connector,
+    /// Separate limits keep self-registered clients with slow URLs from delaying sign-ins at providers.
+    configured_slots: Semaphore,
+    registered_slots: Semaphore,
+    /// With separate caches, self-registered clients neither read documents from private addresses nor evict them.
+    configured_documents: Cache,
+    registered_documents: Cache,
+    provider_documents: Cache,
+}
+
+impl Fetcher {
+    /// Trusts the certificates that a CA of this file signed, or those that the system trusts. Self-registered clients may name addresses of
+    /// private networks only if `allows_private` is set.
+    ///
+    /// # Errors
+    /// The file contains no certificate.
+    pub fn new(ca: Option<&Path>, allows_private: bool) -> Result<Fetcher, TlsError> {
+        let trust = tls::for_outgoing(ca)?;
+        Ok(Fetcher {
+            connector: Connector::new(trust, Guard { allows_private }),
+            configured_slots: Semaphore::new(MAX_CONCURRENT),
+            registered_slots: Semaphore::new(MAX_CONCURRENT),
+            configured_documents: Cache::default(),
+            registered_documents: Cache::default(),
+            provider_documents: Cache::default(),
+        })
+    }
+
+    /// Sends requests through these proxies.
+    pub fn with_proxies(self, proxies: &ProxySettings) -> Fetcher {
+        Fetcher { connector: self.connector.with_proxies(proxies), ..self }
+    }
+
+    /// Fetches the document at a URL on behalf of the core.
+    pub async fn document_for(&self, source: UrlSource, address: String, max_age: Duration) -> WorkResult {
+        let cache = match source {
+            UrlSource::Administrator => &self.configured_documents,
+            UrlSource::SelfRegistered => &self.registered_documents,
+        };
+        // The core asks for a recent copy if the cached one does not fit. It then has to learn of a failure.
+        let needs_recent = max_age <= MIN_INTERVAL;
+        if let Some(text) = cache.fresh(&address, Lifetime::at_most(max_age), Instant::now()) {
+            return WorkResult::Fetched { address, text: Some(text), is_fresh: needs_recent };
+        }
+        let mut text = None;
+        if max_age.is_zero() || cache.begin_attempt(&address, Instant::now()) {
+            let request = Request::get(&address).header(header::ACCEPT, PREFERS_JSON);
+            let response = self.exchange(source, request, None, Some(MAX_BYTES)).await;
+            let is_stored = cache.record(&address, response.as_ref().ok(), Instant::now());
+            match response {
+                Ok((head, body)) if head.status == StatusCode::OK => {
+                    text = str::from_utf8(&body).ok().map(Arc::from);
+                    if is_stored {
+                        return WorkResult::Fetched { address, text, is_fresh: true };
+                    }
+                    tracing::info!(address, "a client-supplied URL did not return JSON");
+                }
+                Ok((Parts { status, .. }, _)) => {
+                    tracing::info!(address, %status, "a client-supplied URL returned an unexpected status");
+                }
+                Err(problem) => tracing::info!(address, problem, "cannot fetch a client-supplied URL"),
+            }
+        }
+        let stale = cache.stale(&address, Lifetime::at_most(max_age), Instant::now()).filter(|_| !needs_recent);
+        WorkResult::Fetched { address, is_fresh: stale.is_none(), text: stale.or(text) }
+    }
+
+    /// Sends a request to an upstream provider. Only the status and the error name of the response are logged.
+    pub async fn call(&self, call: UpstreamRequest) -> WorkResult {
+        let UpstreamRequest { address, authorization, form, anew, accepts_stale } = call;
+        let is_document = authorization.is_none() && form.is_none();
+        let cache = &self.provider_documents;
+        if is_document
+            && !anew
+            && let Some(text) = cache.fresh(&address, Lifetime::PROVIDER, Instant::now())
+        {
+            return WorkResult::Called { address, text: Some(text), is_new: false };
+        }
+        let mut request = match form {
+            // Without this exact value, GitHub's token endpoint may respond with a form.
+            Some(_) => Request::post(&address).header(header::ACCEPT, "application/json"),
+            None => Request::get(&address).header(header::ACCEPT, PREFERS_JSON),
+        };
+        if let Some(secret) = authorization {
+            let Ok(mut secret) = HeaderValue::try_from(secret.as_str()) else {
+                tracing::warn!(address, "an upstream provider issued an access token with invalid characters");
+                return WorkResult::Called { address, text: None, is_new: true };
+            };
+            secret.set_sensitive(true);
+            request = request.header(header::AUTHORIZATION, secret);
+        }
+        let (is_post, form) = (form.is_some(), form.map(|form| form.to_string()));
+        let response = self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await;
+        let has_failed = is_document && !cache.record(&address, response.as_ref().ok(), Instant::now());
+        let text = match response {
+            // Some token endpoints report errors with status 200.
+            Ok((head, body)) if head.status.is_success() && (!is_post || error_name(&body).is_empty()) => {
+                str::from_utf8(&body).ok().map(Arc::from)
+            }
+            Ok((head, body)) => {
+                let (status, error) = (head.status, error_name(&body));
+                tracing::warn!(address, %status, error, "an upstream provider rejected a request");
+                None
+            }
+            Err(problem) => {
+                tracing::warn!(address, problem, "cannot reach an upstream provider");
+                None
+            }
+        };
+        let stale = cache
+            .stale(&address, Lifetime::PROVIDER, Instant::now())
+            .filter(|_| has_failed && accepts_stale && !anew);
+        WorkResult::Called { address, is_new: stale.is_none(), text: stale.or(text) }
+    }
+
+    /// Sends a request to an upstream provider for a test. The response is neither cached nor logged.
+    pub async fn probe(&self, call: UpstreamRequest) -> Result<(u16, String), String> {
+        let mut request = match call.form {
+            Some(_) => Request::post(&call.address).header(header::ACCEPT, "application/json"),
+            None => Request::get(&call.address).header(header::ACCEPT, PREFERS_JSON),
+        };
+        if let Some(secret) = call.authorization {
+            request = request.header(header::AUTHORIZATION, secret.as_str());
+        }
+        let form = call.form.map(|form| form.to_string());
+        let (head, body) = self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await?;
+        Ok((head.status.as_u16(), String::from_utf8_lossy(&body).into_owned()))
+    }
+
+    /// Sends a logout token to an app (OpenID Connect Back-Channel Logout). Returns false if the token has to be sent again.
+    pub async fn send_logout_token_for(&self, source: UrlSource, address: &str, token: &str) -> bool {
+        let request = Request::post(address).header(header::ACCEPT, PREFERS_JSON);
+        let sent = self.exchange(source, request, Some(format!("logout_token={token}")), None).await;
+        match sent.map(|(head, _)| head.status) {
+            Ok(status) if status.is_success() => true,
+            Ok(status) => {
+                tracing::info!(address, %status, "an app rejected a back-channel logout token");
+                // Status 400 means that the app will never accept this token.
+                status == StatusCode::BAD_REQUEST
+            }
+            Err(problem) => {
+                tracing::info!(address, problem, "cannot deliver a back-channel logout token to an app");
+                false
+            }
+        }
+    }
+
+    /// Sends a request with an optional form, and returns the status and body of the response.
+    pub(crate) async fn send_for(
+        &self,
+        source: UrlSource,
+        method: &str,
+        address: &str,
+        form: Option<String>,
+    ) -> Result<(StatusCode, Bytes), String> {
+        let request = Request::builder().method(method).uri(address).header(header::ACCEPT, PREFERS_JSON);
+        let (head, body) = self.exchange(source, request, form, Some(MAX_BYTES)).await?;
+        Ok((head.status, body))
+    }
+
+    /// Downloads a document of at most `max_bytes` from a URL that an administrator typed.
+    ///
+    /// # Errors
+    /// The request failed, or its status is not 200. Redirects are not followed.
+    pub async fn download(&self, address: &str, max_bytes: usize) -> Result<Bytes, String> {
+        let request = Request::get(address).header(header::ACCEPT, "*/*");
+        let (head, body) = self.exchange(UrlSource::Administrator, request, None, Some(max_bytes)).await?;
+        if head.status == StatusCode::OK { Ok(body) } else { Err(format!("the server returned {}", head.status)) }
+    }
+
+    /// Sends a request, and reads up to `max_bytes` of the response body. With `None`, the body is not read.
+    async fn exchange(
+        &self,
+        source: UrlSource,
+        mut request: Builder,
+        form: Option<String>,
+        max_bytes: Option<usize>,
+    ) -> Result<(Parts, Bytes), String> {
+        if form.is_some() {
+            request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+        }
+        let request =
+            request.body(Full::new(form.map(Bytes::from).unwrap_or_default())).map_err(|_| "invalid URL")?;
+        let slots = match source {
+            UrlSource::Administrator => &self.configured_slots,
+            UrlSource::SelfRegistered => &self.registered_slots,
+        };
+        let exchange = async {
+            let _permit = slots.acquire().await.map_err(|e| e.to_string())?;
+            let (head, body) = self.connector.send(source, request).await?.into_parts();
+            let Some(max_bytes) = max_bytes else { return Ok((head, Bytes::new())) };
+            match Limited::new(body, max_bytes).collect().await {
+                Ok(body) => Ok((head, body.to_bytes())),
+                // An oversized or truncated error page must not hide the status.
+                Err(_) if !head.status.is_success() => Ok((head, Bytes::new())),
+                Err(error) if error.is::<LengthLimitError>() => {
+                    Err(format!("the response is larger than {} KiB", max_bytes >> 10))
+                }
+                Err(error) => Err(error.to_string()),
+            }
+        };
+        tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err("the request timed out".to_owned()))
+    }
+}
+
+/// The released methods without a [`UrlSource`]. They apply the rules for self-registered clients.
+#[doc(hidden)]
+impl Fetcher {
+    pub async fn document(&self, address: String, max_age: Duration) -> WorkResult {
+        self.document_for(UrlSource::SelfRegistered, address, max_age).await
+    }
+
+    pub async fn send_logout_token(&self, address: &str, token: &str) -> bool {
+        self.send_logout_token_for(UrlSource::SelfRegistered, address, token).await
+    }
+
+    pub async fn tell(&self, address: &str, token: &str) -> bool {
+        self.send_logout_token(address, token).await
+    }
+
+    pub async fn send(
+        &self,
+        method: &str,
+        address: &str,
+        form: Option<String>,
+    ) -> Result<(StatusCode, Bytes), String> {
+        self.send_for(UrlSource::SelfRegistered, method, address, form).await
+    }
+}
+
+/// Extracts the OAuth error code from a response, in a form that is safe to log.
+fn error_name(body: &[u8]) -> String {
+    let error = serde_json::from_slice::<serde_json::Value>(body).ok();
+    let name = error.as_ref().and_then(|error| error.get("error")?.as_str()).unwrap_or_default();
+    name.chars().filter(|letter| letter.is_ascii_lowercase() || *letter == '_').take(64).collect()
+}

@@ -1,0 +1,153 @@
+//! The route of an outgoing request: directly to an address that the guard allows, or through a proxy.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::Full;
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::http1;
+use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::{Request, Response, Uri};
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use symbolon_core::request::UrlSource;
+use symbolon_core::uri::without_scheme;
+
+use super::guard::Guard;
+use crate::config::ProxySettings;
+use crate::formats::urls;
+use crate::net::dial::{self, Dial, Dialler, Stream, Target, TcpDial};
+use crate::net::tcp;
+use crate::pki::tls;
+use crate::runtime::task;
+
+/// Web application firewalls and the GitHub API reject requests without a `User-Agent`.
+const AGENT: HeaderValue = HeaderValue::from_static(concat!("Symbolon/", env!("CARGO_PKG_VERSION")));
+/// The timeout for resolving a name that the proxy resolves again. Behind a proxy, local DNS may never respond.
+const OPTIONAL_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Opens a connection for each outgoing request.
+pub(super) struct Connector {
+    dialler: Dialler,
+    guard: Guard,
+    proxies: Matcher,
+}
+
+impl Connector {
+    pub fn new(trust: Arc<ClientConfig>, guard: Guard) -> Connector {
+        Connector { dialler: Dialler::new(Arc::new(TcpDial), trust), guard, proxies: Matcher::builder().build() }
+    }
+
+    pub fn with_proxies(self, proxies: &ProxySettings) -> Connector {
+        let proxies = Matcher::builder().http(proxies.http()).https(proxies.https()).no(proxies.exceptions()).build();
+        Connector { proxies, ..self }
+    }
+
+    /// Sends a request with an absolute URL.
+    pub async fn send(
+        &self,
+        source: UrlSource,
+        mut request: Request<Full<Bytes>>,
+    ) -> Result<Response<Incoming>, String> {
+        let url = request.uri().clone();
+        let target = target_of(&url)?;
+        let mut request_target = url.path_and_query().map_or("/", |path| path.as_str()).to_owned();
+        if !request_target.starts_with('/') {
+            request_target.insert(0, '/');
+        }
+        let stream = match self.proxies.intercept(&url) {
+            None => self.connect_directly(source, &target).await?,
+            Some(proxy) => {
+                let destination = self.destination(source, &target).await?;
+                let stream = self.connect_to_proxy(&proxy).await?;
+                if target.is_secure() {
+                    tunnel(stream, &destination, &proxy).await?
+                } else {
+                    // Most proxies allow tunnels only to port 443.
+                    request_target = format!("http://{destination}{request_target}");
+                    request.headers_mut().extend(proxy.basic_auth().map(|auth| (PROXY_AUTHORIZATION, auth.clone())));
+                    stream
+                }
+            }
+        };
+        *request.uri_mut() = request_target.parse().map_err(|_| "invalid URL")?;
+        let host = HeaderValue::try_from(&target.authority).map_err(|_| "invalid URL")?;
+        request.headers_mut().extend([(HOST, host), (USER_AGENT, AGENT)]);
+        let mut connection = dial::handshake(self.secure(&target, stream).await?).await?;
+        connection.send_request(request).await.map_err(|e| e.to_string())
+    }
+
+    /// Connects to the very address that was checked, so DNS cannot substitute another one.
+    async fn connect_directly(&self, source: UrlSource, target: &Target) -> Result<Box<dyn Stream>, String> {
+        let allowed = self.guard.select(source, &resolve(target).await?)?;
+        let addresses: Vec<_> = allowed.into_iter().map(|address| SocketAddr::new(address, target.port)).collect();
+        let stream = tcp::connect(addresses.as_slice()).await;
+        Ok(Box::new(stream.map_err(|error| format!("{}: {error}", target.authority))?))
+    }
+
+    /// The host and port to which the proxy is asked to connect.
+    async fn destination(&self, source: UrlSource, target: &Target) -> Result<String, String> {
+        let resolved = match source {
+            UrlSource::SelfRegistered => resolve(target).await?,
+            UrlSource::Administrator => {
+                let lookup = tokio::time::timeout(OPTIONAL_LOOKUP_TIMEOUT, resolve(target)).await;
+                lookup.ok().and_then(Result::ok).unwrap_or_default()
+            }
+        };
+        let host = self.guard.host_for_proxy(source, &target.host, &resolved)?;
+        Ok(without_scheme(&urls::join_origin("http", &host, target.port)).to_owned())
+    }
+
+    /// The operator chose the proxy, so the guard does not apply to it. The matcher has removed its credentials.
+    async fn connect_to_proxy(&self, proxy: &Intercept) -> Result<Box<dyn Stream>, String> {
+        let target = target_of(proxy.uri())?;
+        let stream = match TcpDial.dial(target.host.clone(), target.port).await {
+            Ok(stream) => self.secure(&target, stream).await,
+            Err(error) => Err(format!("{}: {error}", target.authority)),
+        };
+        stream.map_err(|problem| format!("cannot connect to the proxy {problem}"))
+    }
+
+    /// Starts TLS if the target uses it. An error states the cause and the remedy.
+    async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, String> {
+        let if_not_tls = "check the port, or whether the URL should start with http://";
+        let stream = self.dialler.secure(target, stream).await;
+        stream.map_err(|error| format!("{}: {}", target.authority, tls::explain_handshake(&error, if_not_tls)))
+    }
+}
+
+fn target_of(url: &Uri) -> Result<Target, String> {
+    let (scheme, authority) = url.scheme_str().zip(url.authority()).ok_or("invalid URL")?;
+    Target::parse(&format!("{scheme}://{authority}"))
+}
+
+async fn resolve(target: &Target) -> Result<Vec<IpAddr>, String> {
+    let found = tokio::net::lookup_host((target.host.as_str(), target.port)).await;
+    Ok(found.map_err(|e| format!("{}: {e}", target.authority))?.map(|address| address.ip()).collect())
+}
+
+/// Opens a tunnel through a proxy (RFC 9110, section 9.3.6).
+async fn tunnel(stream: Box<dyn Stream>, destination: &str, proxy: &Intercept) -> Result<Box<dyn Stream>, String> {
+    let failed = |problem: hyper::Error| format!("cannot open a tunnel through the proxy: {problem}");
+    let mut request = Request::connect(destination).header(HOST, destination).header(USER_AGENT, AGENT);
+    if let Some(auth) = proxy.basic_auth() {
+        request = request.header(PROXY_AUTHORIZATION, auth);
+    }
+    let request = request.body(Full::<Bytes>::default()).map_err(|_| "invalid URL")?;
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(failed)?;
+    task::spawn(async move {
+        if let Err(problem) = connection.with_upgrades().await {
+            tracing::debug!(%problem, "connection to the proxy closed");
+        }
+    });
+    let response = sender.send_request(request).await.map_err(failed)?;
+    if !response.status().is_success() {
+        let status = response.status();
+        return Err(format!(
+            "the proxy refused to connect to {destination} ({status}): check its rules and credentials"
+        ));
+    }
+    Ok(Box::new(TokioIo::new(hyper::upgrade::on(response).await.map_err(failed)?)))
+}

@@ -1,0 +1,10 @@
+//! Sockets: listeners, the HTTP server loop, connection limits and outgoing requests.
+
+pub mod client;
+pub(crate) mod connection_limits;
+pub mod dial;
+pub mod fetch;
+pub mod listeners;
+pub mod server;
+pub mod tcp;
+pub mod write_timeout;

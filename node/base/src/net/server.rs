@@ -1,0 +1,348 @@
+//! The server's connections: accepts them, does the TLS handshake, serves HTTP/1.1 and stops gracefully. It does not
+//! look into requests.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::ConnectInfo;
+use axum::response::Response;
+use hyper::Request;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::io::AsyncWriteExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio_rustls::TlsAcceptor;
+use tower::Service;
+
+use crate::callers::TrustedProxies;
+use crate::net::connection_limits::{ConnectionLimits, ConnectionSlot};
+use crate::net::dial::Stream;
+use crate::net::write_timeout::WriteTimeout;
+use crate::pki::tls::{ACME_TLS, ClientChain, ServerTls};
+use crate::ports::BoxFuture;
+use crate::runtime::shutdown::{StopGuard, StopSignal, stopped};
+use crate::runtime::task;
+
+/// The longest time for a TLS handshake.
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest time for receiving the head of a request. A connection that is idle for so long is closed.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(75);
+/// The request head and idle timeout for known proxies. They keep connections for later requests, many of them for 600
+/// s, and a request that they send on a connection which was just closed here is lost.
+const PROXY_HEAD_TIMEOUT: Duration = Duration::from_secs(660);
+/// How long a client may leave a response unread.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The most header fields in a request.
+const MAX_HEADERS: usize = 64;
+/// The buffer of a connection, in bytes. A request head that does not fit is refused.
+const MAX_BUFFER_BYTES: usize = 64 << 10;
+/// File descriptors that client connections cannot use. The database, connections to peers and the runtime need them.
+const SPARE_FILES: usize = 64;
+/// The pause after `accept` failed, which usually means that no file descriptor is free.
+pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// The time that open requests get to finish when the server stops.
+pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Accepts connections. Simulations use their own implementation.
+pub trait Listen: Send + Sync + 'static {
+    /// The byte stream of a connection.
+    type Stream: Stream + 'static;
+
+    /// Waits for the next connection. Returns its stream and the client's address.
+    fn accept(&self) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
+}
+
+impl Listen for TcpListener {
+    type Stream = TcpStream;
+
+    async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        let (stream, peer) = TcpListener::accept(self).await?;
+        if let Err(problem) = stream.set_nodelay(true) {
+            tracing::debug!(%problem, "TCP_NODELAY");
+        }
+        Ok((stream, peer))
+    }
+}
+
+/// Lets two servers share one listener, so that the second takes over when the first stops.
+impl<L: Listen> Listen for Arc<L> {
+    type Stream = L::Stream;
+
+    async fn accept(&self) -> io::Result<(L::Stream, SocketAddr)> {
+        L::accept(self).await
+    }
+}
+
+/// Answers requests.
+pub trait Respond: Send + Sync {
+    fn answer(self: Arc<Self>, request: Request<Incoming>) -> BoxFuture<Response<Body>>;
+}
+
+/// A server that is ready to run.
+pub struct Server<L> {
+    /// Accepts connections.
+    pub listener: L,
+    /// The TLS configuration of new connections, or `None` for plain HTTP.
+    pub tls: Option<Arc<ArcSwap<ServerTls>>>,
+    /// Answers requests.
+    pub responder: Arc<dyn Respond>,
+    /// The most connections at one time. If all are taken, an idle one is closed for a new caller.
+    pub max_connections: usize,
+    /// The load balancers and proxies that may name the callers behind them.
+    pub callers: Arc<TrustedProxies>,
+}
+
+impl<L: Listen> Server<L> {
+    /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN_TIMEOUT`] to finish.
+    pub async fn run(self, mut stop: watch::Receiver<bool>) {
+        let limits = ConnectionLimits::new(self.max_connections);
+        let connections = StopGuard::new();
+        loop {
+            let accepted = tokio::select! {
+                biased;
+                () = stopped(&mut stop) => break,
+                accepted = self.listener.accept() => accepted,
+            };
+            let (stream, peer) = match accepted {
+                Ok(accepted) => accepted,
+                Err(problem) => {
+                    tracing::warn!(%problem, "cannot accept a connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    continue;
+                }
+            };
+            let slot = tokio::select! {
+                biased;
+                () = stopped(&mut stop) => break,
+                slot = limits.acquire(peer.ip()) => slot,
+            };
+            let Some(slot) = slot else {
+                tracing::debug!(
+                    %peer,
+                    "connection rejected: the client's network uses half of all connections and sends requests too \
+                     slowly"
+                );
+                continue;
+            };
+            let inbound = InboundConnection {
+                peer,
+                callers: self.callers.clone(),
+                tls: self.tls.clone(),
+                responder: self.responder.clone(),
+                stop: connections.signal(),
+            };
+            inbound.spawn(Box::new(stream), slot);
+        }
+        drop(self.listener);
+        drop(connections);
+        if tokio::time::timeout(DRAIN_TIMEOUT, limits.wait_until_empty()).await.is_err() {
+            tracing::warn!("some requests did not finish before the shutdown timeout and were aborted");
+        }
+    }
+}
+
+/// Reduces a number of connections to what the limit on open files allows. A node without a free file descriptor
+/// could neither connect to its peers nor reopen its database.
+/// `spare` descriptors are left for other sockets.
+pub fn clamp_to_file_limit(connections: usize, spare: usize) -> usize {
+    let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
+    let open_files = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
+    let soft = open_files.and_then(|numbers| numbers.split_whitespace().next()?.parse::<usize>().ok());
+    let room = soft.map_or(usize::MAX, |soft| soft.saturating_sub(SPARE_FILES + spare).max(1));
+    if room < connections {
+        tracing::warn!(
+            connections,
+            room,
+            "limits.connections exceeds the open file limit (ulimit -n) and was reduced"
+        );
+    }
+    connections.min(room)
+}
+
+/// One connection of a caller. Its stream is boxed, so that TLS and HTTP are compiled once for all kinds of streams.
+struct InboundConnection {
+    /// The other end of the connection, which may be a load balancer.
+    peer: SocketAddr,
+    callers: Arc<TrustedProxies>,
+    tls: Option<Arc<ArcSwap<ServerTls>>>,
+    responder: Arc<dyn Respond>,
+    stop: StopSignal,
+}
+
+impl InboundConnection {
+    fn spawn(self, stream: Box<dyn Stream>, slot: ConnectionSlot) {
+        task::spawn(self.admit(stream, slot));
+    }
+
+    /// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its slot.
+    async fn admit(self, mut stream: Box<dyn Stream>, mut slot: ConnectionSlot) {
+        let peer = self.peer;
+        let found = tokio::select! {
+            biased;
+            found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.read_client_address(&mut stream, peer)) => found,
+            () = slot.evicted() => return,
+        };
+        let caller = match found.unwrap_or(Err("timed out waiting for the PROXY header")) {
+            Ok(caller) => caller,
+            Err(problem) => {
+                return tracing::warn!(%peer, problem, "a load balancer did not send a valid PROXY header");
+            }
+        };
+        if caller.ip() != peer.ip() && !slot.reassign(caller.ip()) {
+            return tracing::debug!(
+                %caller,
+                "connection rejected: the client's network uses half of all connections and sends requests too slowly"
+            );
+        }
+        let slot = Arc::new(slot);
+        tokio::select! {
+            biased;
+            () = self.handshake_and_serve(stream, caller, slot.clone()) => {}
+            () = slot.evicted() => tracing::debug!(%caller, "closed an idle connection to make room for a new one"),
+        }
+    }
+
+    async fn handshake_and_serve(self, stream: Box<dyn Stream>, caller: SocketAddr, slot: Arc<ConnectionSlot>) {
+        let Some(tls) = &self.tls else { return self.serve(stream, caller, None, slot).await };
+        let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
+        match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
+            // The handshake is the whole TLS-ALPN-01 challenge (RFC 8737, section 4).
+            Ok(Ok(mut stream)) if stream.get_ref().1.alpn_protocol() == Some(ACME_TLS) => {
+                tokio::time::timeout(WRITE_TIMEOUT, stream.shutdown()).await.ok();
+            }
+            Ok(Ok(stream)) => {
+                let chain = ClientChain::on(stream.get_ref().1, tls);
+                self.serve(Box::new(stream), caller, chain, slot).await
+            }
+            Ok(Err(problem)) => tracing::debug!(peer = %caller, %problem, "TLS handshake failed"),
+            Err(_) => tracing::debug!(peer = %caller, "TLS handshake timed out"),
+        }
+    }
+
+    /// Serves the connection until it ends. Once the server stops, the current request is the last.
+    async fn serve(
+        self,
+        stream: Box<dyn Stream>,
+        caller: SocketAddr,
+        chain: Option<ClientChain>,
+        slot: Arc<ConnectionSlot>,
+    ) {
+        let InboundConnection { peer, callers, responder, stop, .. } = self;
+        let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag());
+        let head_timeout = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
+        let service = service_fn(move |mut request: Request<Incoming>| {
+            let caller = callers.behind(caller, request.headers());
+            request.extensions_mut().insert(ConnectInfo(caller));
+            if let Some(certificate) = chain.as_ref().and_then(ClientChain::certificate) {
+                request.extensions_mut().insert(certificate);
+            }
+            let (responder, slot) = (responder.clone(), slot.clone());
+            async move {
+                slot.begin_request();
+                let response = responder.answer(request).await;
+                slot.end_request();
+                Ok::<_, Infallible>(response)
+            }
+        });
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .auto_date_header(false)
+            .header_read_timeout(head_timeout)
+            .max_headers(MAX_HEADERS)
+            .max_buf_size(MAX_BUFFER_BYTES)
+            .serve_connection(TokioIo::new(stream), service);
+        let mut connection = std::pin::pin!(connection);
+        let outcome = tokio::select! {
+            biased;
+            outcome = connection.as_mut() => outcome,
+            () = stop.stopped() => {
+                connection.as_mut().graceful_shutdown();
+                connection.await
+            }
+        };
+        if let Err(problem) = outcome {
+            tracing::debug!(%caller, %problem, "connection closed with an error");
+        }
+    }
+}
+
+/// Calls the router, which is always ready to take a request.
+pub async fn route(mut router: Router, request: Request<Incoming>) -> Response<Body> {
+    match router.call(request.map(Body::new)).await {
+        Ok(response) => response,
+        Err(never) => match never {},
+    }
+}
+
+/// The reason why the server cannot listen on an address.
+#[derive(Debug, thiserror::Error)]
+pub enum ListenError {
+    /// Another process listens on the address.
+    #[error("{address} is already in use{holder}; set {key} to a different address")]
+    InUse {
+        /// The configuration key that sets the address.
+        key: &'static str,
+        address: SocketAddr,
+        /// The process that holds the port, as ` by name (pid n)`; empty if it cannot be determined.
+        holder: String,
+    },
+    /// Any other error.
+    #[error("cannot listen on {address} ({key}): {source}")]
+    Other {
+        /// The configuration key that sets the address.
+        key: &'static str,
+        address: SocketAddr,
+        /// The error of the operating system.
+        source: io::Error,
+    },
+}
+
+/// Listens on an address. `key` is the configuration key that sets the address.
+pub async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListener, ListenError> {
+    TcpListener::bind(address).await.map_err(|source| match source.kind() {
+        io::ErrorKind::AddrInUse => ListenError::InUse {
+            key,
+            address,
+            holder: port_owner(address.port()).map(|holder| format!(" by {holder}")).unwrap_or_default(),
+        },
+        _ => ListenError::Other { key, address, source },
+    })
+}
+
+/// The process that listens on a local TCP port, if `/proc` shows it.
+fn port_owner(port: u16) -> Option<String> {
+    let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| listening_inode(table, port))?;
+    let wanted = format!("socket:[{inode}]");
+    for process in std::fs::read_dir("/proc").ok()?.flatten() {
+        let Ok(descriptors) = std::fs::read_dir(process.path().join("fd")) else { continue };
+        let is_socket =
+            |link: std::fs::DirEntry| std::fs::read_link(link.path()).is_ok_and(|to| to.as_os_str() == &*wanted);
+        if descriptors.flatten().any(is_socket) {
+            let name = std::fs::read_to_string(process.path().join("comm")).unwrap_or_default();
+            return Some(format!("{} (pid {})", name.trim(), process.file_name().to_string_lossy()));
+        }
+    }
+    None
+}
+
+fn listening_inode(table: &str, port: u16) -> Option<String> {
+    const LISTEN: &str = "0A";
+    let table = std::fs::read_to_string(table).ok()?;
+    let mut lines = table.lines().skip(1).map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let end = format!(":{port:04X}");
+    let found = lines.find(|fields| fields.len() > 9 && fields[1].ends_with(&end) && fields[3] == LISTEN)?;
+    Some(found[9].to_owned())
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DRAIN_TIMEOUT as DRAIN, clamp_to_file_limit as affordable};

@@ -1,0 +1,312 @@
+//! The handle by which the rest of a node reaches the driver: reads come from the published view, and questions go through a bounded queue. Callers
+//! and peers never wait for room in the queue.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use arc_swap::{ArcSwap, Guard};
+use symbolon_core::config::Config;
+use symbolon_core::fault::Reject;
+use symbolon_core::gossip::Stats;
+use symbolon_core::login::CredentialNotice;
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::replica::{Row, Table};
+use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::audit::{self, AuditEntry};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::telemetry::{DriverLoad, FactLogger};
+
+/// The capacity of the driver's queue of questions and frames. When it is full, callers get "busy" and peers get 429.
+pub const QUEUE_CAPACITY: usize = 1024;
+
+/// The most security notifications that wait for the mail queue. Further ones are logged and dropped.
+const MAX_NOTICES: usize = 16_384;
+
+/// How long a reader of the audit log waits for pending entries to be written.
+const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The replica's type-erased answer to a question, and the peers that have stored its changes.
+pub type ReplicaAnswer = (Result<AnyAnswer, Unavailable>, Receipt);
+
+/// A message in the driver's queue.
+pub enum Input {
+    Frame {
+        /// The frame as received, still encrypted.
+        bytes: Vec<u8>,
+        /// The channel for the reply to the frame. It is dropped if the node is overloaded.
+        reply: oneshot::Sender<Result<Vec<u8>, Reject>>,
+    },
+    /// A caller's question.
+    Ask {
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        /// How many peers must store the change before the question is answered.
+        concern: Option<WriteConcern>,
+        /// Where the answer goes.
+        answer: oneshot::Sender<ReplicaAnswer>,
+    },
+    /// A request for the statistics of gossip.
+    Report {
+        /// The channel for the statistics. It is dropped if the node is overloaded.
+        answer: oneshot::Sender<Box<Stats>>,
+    },
+    /// A client is watching the cluster's status.
+    Watched,
+    /// The operator vouches for this node's clock.
+    AcceptClock,
+    /// An audit log entry that is not part of a change.
+    Note(Row),
+    /// A request to flush pending audit log entries before they are read.
+    Noted {
+        /// Gets a message when all earlier rows are written.
+        answer: oneshot::Sender<()>,
+    },
+    /// The configuration of the replica changed.
+    Reconfigure(Arc<Config>),
+}
+
+impl Input {
+    /// Whether a caller waits for the replica's answer to this input.
+    pub fn is_awaited(&self) -> bool {
+        matches!(self, Input::Ask { .. } | Input::Frame { .. } | Input::Report { .. })
+    }
+}
+
+/// Why the replica did not reply to a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplyError {
+    /// The replica refused it.
+    Rejected(Reject),
+    /// The node is overloaded.
+    Busy,
+    Stopped,
+}
+
+/// The state that the driver shares with readers: view, configuration, gauges and facts.
+pub struct SharedState {
+    view: ArcSwap<View>,
+    config: ArcSwap<Config>,
+    /// Held while the configuration changes.
+    reconfiguring: tokio::sync::Mutex<()>,
+    calls: AtomicUsize,
+    writes: AtomicU64,
+    down: AtomicBool,
+    leaving: AtomicBool,
+    notices: (mpsc::Sender<CredentialNotice>, tokio::sync::Mutex<mpsc::Receiver<CredentialNotice>>),
+    /// Logs and counts the replica's events.
+    pub facts: FactLogger,
+}
+
+/// A handle for sending inputs to the driver, cheap to clone.
+#[derive(Clone)]
+pub struct Handle {
+    shared: Arc<SharedState>,
+    inputs: mpsc::Sender<Input>,
+}
+
+impl SharedState {
+    /// Creates the shared state with an initial view.
+    pub fn new(view: Arc<View>, facts: FactLogger) -> SharedState {
+        let (calls, writes) = (AtomicUsize::new(0), AtomicU64::new(0));
+        let (down, leaving) = (AtomicBool::new(false), AtomicBool::new(false));
+        let config = ArcSwap::new(view.config.clone());
+        let reconfiguring = tokio::sync::Mutex::default();
+        let (sender, receiver) = mpsc::channel(MAX_NOTICES);
+        let notices = (sender, receiver.into());
+        SharedState { view: ArcSwap::new(view), config, reconfiguring, calls, writes, down, leaving, notices, facts }
+    }
+
+    /// The configuration for the next incarnation of the replica.
+    pub fn config(&self) -> Arc<Config> {
+        self.config.load_full()
+    }
+
+    pub fn publish(&self, view: Arc<View>) {
+        self.view.store(view);
+    }
+
+    pub fn queue_notice(&self, notice: &CredentialNotice) {
+        if self.notices.0.try_send(notice.clone()).is_err() {
+            tracing::warn!(user = notice.user, "security notification not sent: too many are waiting");
+        }
+    }
+
+    pub fn set_down(&self, down: bool) {
+        if self.down.swap(down, Ordering::Relaxed) != down {
+            self.facts.store_is_down(down);
+        }
+    }
+
+    pub fn is_down(&self) -> bool {
+        self.down.load(Ordering::Relaxed)
+    }
+
+    pub fn set_load(&self, calls: usize, writes: u64) {
+        self.calls.store(calls, Ordering::Relaxed);
+        self.writes.store(writes, Ordering::Relaxed);
+    }
+}
+
+impl Handle {
+    /// A handle, and the end of its queue that the driver reads.
+    pub fn new(shared: Arc<SharedState>) -> (Handle, mpsc::Receiver<Input>) {
+        let (inputs, receiver) = mpsc::channel(QUEUE_CAPACITY);
+        (Handle { shared, inputs }, receiver)
+    }
+
+    pub fn view(&self) -> Guard<Arc<View>> {
+        self.shared.view.load()
+    }
+
+    /// Whether the store failed, and the next incarnation has made nothing durable yet. The view then comes from the former one.
+    pub fn is_down(&self) -> bool {
+        self.shared.is_down()
+    }
+
+    /// Reports the node as not ready because it will stop soon, so that load balancers send callers elsewhere. Requests that still come are served.
+    pub fn leave(&self) {
+        self.shared.leaving.store(true, Ordering::Relaxed);
+    }
+
+    /// The reasons why the node is not ready, each as a stable name and a message. Empty if the node is ready.
+    pub fn reasons(&self) -> Vec<(&'static str, String)> {
+        let mut reasons: Vec<_> = self.view().readiness.reported().cloned().collect();
+        if mutants::on(Mutant::ReadyWhileRefused) {
+            reasons.clone_from(&self.view().readiness.reasons);
+        }
+        if self.is_down() {
+            reasons
+                .push(("store_failed", "the store failed; the replica is restarting from the data on disk".into()));
+        }
+        if self.shared.leaving.load(Ordering::Relaxed) {
+            reasons.push(("stopping", "the node is shutting down and draining connections".into()));
+        }
+        reasons
+    }
+
+    /// Waits for the next security notification to send.
+    pub async fn next_notice(&self) -> Option<CredentialNotice> {
+        self.shared.notices.1.lock().await.recv().await
+    }
+
+    /// How busy the driver is.
+    pub fn load(&self) -> DriverLoad {
+        DriverLoad {
+            queued: QUEUE_CAPACITY - self.inputs.capacity(),
+            calls: self.shared.calls.load(Ordering::Relaxed),
+            writes: self.shared.writes.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Sends a question to the replica, and downcasts the answer to the question's answer type.
+    ///
+    /// # Errors
+    /// If the question was not decided.
+    pub async fn ask<Q: Question>(
+        &self,
+        actor: Actor,
+        question: Q,
+        concern: Option<WriteConcern>,
+    ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        Ok((request::downcast_answer::<Q>(answer), receipt))
+    }
+
+    /// The part of [`Handle::ask`] that is compiled once for all questions.
+    pub async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
+        // The question is refused at once, so that the caller turns to another node. An answer after the next boot
+        // could contradict what the caller did at that node.
+        if self.shared.is_down() {
+            return Err(down("the node's store is unavailable"));
+        }
+        let (answer, answered) = oneshot::channel();
+        let (answer, receipt) = match self.inputs.try_send(Input::Ask { actor, question, concern, answer }) {
+            Ok(()) => answered.await.map_err(|_| down("the node's store is unavailable, or the node is stopping"))?,
+            Err(mpsc::error::TrySendError::Full(_)) => return Err(Unavailable::Busy),
+            Err(mpsc::error::TrySendError::Closed(_)) => return Err(down("the node is stopping")),
+        };
+        Ok((answer?, receipt))
+    }
+
+    /// The statistics of gossip; `None` while the node is overloaded or stopping.
+    pub async fn report(&self) -> Option<Box<Stats>> {
+        let (answer, report) = oneshot::channel();
+        self.inputs.try_send(Input::Report { answer }).ok()?;
+        report.await.ok()
+    }
+
+    /// Notifies the replica that a client is watching the cluster's status. If the queue is full, the notification is
+    /// dropped, which is harmless.
+    pub fn watched(&self) {
+        self.inputs.try_send(Input::Watched).ok();
+    }
+
+    /// Writes an audit log entry. If the queue is full, the entry is lost.
+    pub fn note(&self, line: &AuditEntry, at: Wall) {
+        let row = Row { table: Table::Audit, key: audit::key(at, 0), value: Some(line.to_bytes()) };
+        self.inputs.try_send(Input::Note(row)).ok();
+    }
+
+    /// Writes a peer's audit entry. Unlike [`Handle::note`], it waits for room in the queue.
+    pub async fn copy_audit_entry(&self, key: Vec<u8>, line: Vec<u8>) {
+        self.inputs.send(Input::Note(Row { table: Table::Audit, key, value: Some(line) })).await.ok();
+    }
+
+    /// Waits until earlier audit log entries can be read. The wait is short, so that a hung disk does not block
+    /// reading the entries already written.
+    pub async fn flush_audit_log(&self) {
+        let (answer, flushed) = oneshot::channel();
+        if self.inputs.try_send(Input::Noted { answer }).is_ok() {
+            tokio::time::timeout(AUDIT_FLUSH_TIMEOUT, flushed).await.ok();
+        }
+    }
+
+    /// Accepts this node's clock as it stands, in the name of the operator.
+    pub async fn accept_clock(&self) {
+        // Sending fails only if the node is stopping, and then it needs no clock.
+        self.inputs.send(Input::AcceptClock).await.ok();
+    }
+
+    /// Changes the configuration of the replica, also for later incarnations. `change` gets the present configuration, and concurrent changes wait
+    /// for each other.
+    pub async fn reconfigure(&self, change: impl FnOnce(&Config) -> Config) {
+        let _guard = self.shared.reconfiguring.lock().await;
+        let config = Arc::new(change(&self.shared.config()));
+        self.shared.config.store(config.clone());
+        // Sending fails only if the node is stopping, and then it needs no configuration.
+        self.inputs.send(Input::Reconfigure(config)).await.ok();
+    }
+
+    /// How long a peer's frame may wait for its answer here. The peer waits a little longer, so that it receives the
+    /// reason if there is no answer.
+    pub fn frame_timeout(&self) -> Duration {
+        self.view().config.gossip.round_timeout * 3 / 4
+    }
+
+    /// Hands a peer's frame to the replica.
+    pub async fn frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, ReplyError> {
+        let (reply, answer) = oneshot::channel();
+        match self.inputs.try_send(Input::Frame { bytes, reply }) {
+            Ok(()) => answer.await.map_err(|_| ReplyError::Busy)?.map_err(ReplyError::Rejected),
+            Err(mpsc::error::TrySendError::Full(_)) => Err(ReplyError::Busy),
+            Err(mpsc::error::TrySendError::Closed(_)) => Err(ReplyError::Stopped),
+        }
+    }
+}
+
+fn down(reason: &str) -> Unavailable {
+    Unavailable::Down(reason.into())
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{QUEUE_CAPACITY as QUEUE, ReplyError as Unanswered, SharedState as Shared};

@@ -1,0 +1,42 @@
+//! The signal by which the tasks of a node learn that it stops. This module ends no task itself.
+
+use std::sync::Arc;
+
+use tokio::sync::{Semaphore, watch};
+
+/// Resolves when `stop` becomes true or its sender is gone.
+pub async fn stopped(stop: &mut watch::Receiver<bool>) {
+    // An error means that the sender is gone, which also means stop.
+    stop.wait_for(|stop| *stop).await.map(drop).unwrap_or_default();
+}
+
+/// Stops many tasks when it is dropped, in the order in which they began to wait. A `watch` channel wakes its receivers
+/// in a random order, which a simulation could not replay.
+pub(crate) struct StopGuard(Arc<Semaphore>);
+
+/// The receiving side of a [`StopGuard`].
+pub(crate) struct StopSignal(Arc<Semaphore>);
+
+impl StopGuard {
+    pub(crate) fn new() -> StopGuard {
+        StopGuard(Arc::new(Semaphore::new(0)))
+    }
+
+    pub(crate) fn signal(&self) -> StopSignal {
+        StopSignal(self.0.clone())
+    }
+}
+
+impl Drop for StopGuard {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+impl StopSignal {
+    /// Resolves once the guard has been dropped.
+    pub(crate) async fn stopped(&self) {
+        // The semaphore has no permits, so this only returns when it is closed.
+        self.0.acquire().await.ok();
+    }
+}

@@ -1,0 +1,185 @@
+//! Turns the facts that a replica reports into log lines and counters.
+
+use metrics::Counter;
+use symbolon_core::admin::{EndSession, EndSessions, RevokeEverything};
+use symbolon_core::fault::Reject;
+use symbolon_core::replica::Fact;
+use symbolon_core::request::Question;
+use symbolon_core::state::RecoveryMark;
+use symbolon_core::time::Wall;
+use tokio::time::Instant;
+use tracing::{debug, error, info, warn};
+
+use super::Metrics;
+use super::outage::StoreOutage;
+use super::refusals::LoggedRefusals;
+use crate::formats::date;
+
+/// Logs and counts facts.
+pub struct FactLogger {
+    changes: Counter,
+    merged_cells: Counter,
+    learned: Counter,
+    divergences: Counter,
+    impersonations: Counter,
+    restored: Counter,
+    persist_errors: Counter,
+    /// Counters of the sessions that were ended on this node, by the kind of request that ended them.
+    sessions_ended: [(&'static str, Counter); 3],
+    refusals: LoggedRefusals,
+    outage: StoreOutage,
+}
+
+impl FactLogger {
+    /// Registers the counters with `meters`.
+    pub fn new(meters: &Metrics) -> FactLogger {
+        let ended = |(question, whose)| (question, meters.count("symbolon_sessions_ended_total", [("of", whose)]));
+        FactLogger {
+            changes: meters.counter("symbolon_changes_total"),
+            merged_cells: meters.counter("symbolon_merged_cells_total"),
+            learned: meters.counter("symbolon_learned_entries_total"),
+            divergences: meters.counter("symbolon_divergences_total"),
+            impersonations: meters.counter("symbolon_impersonations_total"),
+            restored: meters.counter("symbolon_restored_changes_total"),
+            persist_errors: meters.counter("symbolon_persist_errors_total"),
+            sessions_ended: [
+                (EndSession::NAME, "session"),
+                (EndSessions::NAME, "user"),
+                (RevokeEverything::NAME, "everybody"),
+            ]
+            .map(ended),
+            refusals: LoggedRefusals::default(),
+            outage: StoreOutage::default(),
+        }
+    }
+
+    /// Logs how many lines about refused frames were left out. Must be called every few seconds.
+    pub fn upkeep(&self, now: Instant) {
+        self.refusals.upkeep(now);
+    }
+
+    /// Reports that the store failed, or cannot be reopened.
+    pub fn store_failed(&self, problem: &str) {
+        self.persist_errors.increment(1);
+        self.outage.failed(problem);
+    }
+
+    /// Records whether the replica is down after a store failure, or is running again.
+    pub fn store_is_down(&self, is_down: bool) {
+        self.outage.set(is_down);
+    }
+
+    fn count_change(&self, request: &str) {
+        self.changes.increment(1);
+        if let Some((_, ended)) = self.sessions_ended.iter().find(|(question, _)| *question == request) {
+            ended.increment(1);
+        }
+    }
+
+    /// Logs one fact, and counts it if it has a counter.
+    pub fn note(&self, fact: &Fact) {
+        match fact {
+            Fact::Booted { incarnation, cells } => info!(incarnation = incarnation.0, cells, "booted"),
+            Fact::Changed { actor, request, subject } => {
+                self.count_change(request);
+                info!(actor = %actor, request, subject, "changed");
+            }
+            Fact::CredentialsChanged { .. } => {}
+            Fact::Merged { from, cells, full } => {
+                self.merged_cells.increment(*cells as u64);
+                debug!(%from, cells, full, "merged");
+            }
+            Fact::PutOff { from } => debug!(%from, "delta deferred until the records of its authors arrive"),
+            Fact::BrokenOff { from, parts, after_ms } => debug!(%from, parts, after_ms, "incomplete delta discarded"),
+            Fact::Learned { from, entries } => {
+                self.learned.increment(*entries as u64);
+                debug!(%from, entries, "received revocations");
+            }
+            Fact::Rejected { from, reason } => self.refusals.note(*from, *reason),
+            Fact::RoundFailed { with, reason } => debug!(%with, reason = failure_reason(*reason), "exchange failed"),
+            Fact::PeerLost { peer, name, reason, silent_ms } => {
+                warn!(%peer, %name, reason = failure_reason(*reason), silent_s = silent_ms / 1000, "peer is unreachable");
+            }
+            Fact::PeerBack { peer, name, away_ms } => {
+                info!(%peer, %name, away_s = away_ms / 1000, "peer is reachable again");
+            }
+            Fact::Joined { node } => info!(%node, "a node joined the cluster"),
+            Fact::Parted { node } => warn!(%node, "a node left the cluster or was expelled"),
+            Fact::InvitedTwice { one, other } => {
+                error!(%one, %other, "two nodes joined with the same invitation: expel any you do not recognize");
+            }
+            Fact::KeyStage { kid, stage } => info!(%kid, stage, "signing key changed stage"),
+            Fact::WrappingKey { id, how } => info!(id, how, "wrapping key updated"),
+            Fact::Dropped { cells } => debug!(cells, "tombstones dropped"),
+            Fact::Diverged { with } => {
+                self.divergences.increment(1);
+                error!(%with, "state has diverged from this peer: the version vectors match but the digests differ");
+            }
+            Fact::Restored { from, ops } => {
+                self.restored.increment(*ops);
+                let words = "recovering this node's changes from peers, because its database lacks them";
+                let why = "the database was replaced with an older copy, or this node's identity is compromised";
+                warn!(%from, ops, why, "{words}");
+            }
+            Fact::PutBack { made, is_alone } => log_restore(*made, *is_alone),
+            Fact::Unconfirmed { cause, is_alone } => log_unconfirmed(*cause, *is_alone),
+            Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
+            Fact::Impersonated { from, what } => {
+                self.impersonations.increment(1);
+                let right = "expel this node: symbolon node expel NAME --compromised";
+                error!(%from, what, right, "this node's identity is compromised: a copy was used to sign data");
+            }
+            Fact::Superseded { by, stops: false } => {
+                let why = "the clock was set back before the node started, or another process uses this identity";
+                warn!(by = by.0, why, "found a newer incarnation of this node; continuing with a new incarnation")
+            }
+            Fact::Superseded { by, .. } => {
+                error!(by = by.0, "another process is running with this node's identity; stopping");
+            }
+            Fact::Readiness { .. } if self.outage.is_down() => {}
+            Fact::Readiness { reasons } if reasons.is_empty() => info!("ready"),
+            Fact::Readiness { reasons } => warn!(reasons = reasons.join(", "), "not ready"),
+            Fact::Apart { reason: Some(reason) } => {
+                warn!(reason, "this node is isolated from the cluster; /readyz reports it as not ready")
+            }
+            Fact::Apart { reason: None } => info!("this node is no longer isolated from the cluster"),
+            Fact::StoreFailed { reason } => self.store_failed(reason),
+            Fact::Unsound => error!("the data on disk does not match its digest; starting with an empty database"),
+        }
+    }
+}
+
+fn log_restore(made: Wall, is_alone: bool) {
+    let since = date::date_time(made);
+    match is_alone {
+        true => warn!(
+            since,
+            "restored from a backup with no peers to sync from: later changes are lost, and all users must sign in \
+             again"
+        ),
+        false => info!(since, "restored from a backup: waiting for a peer with an intact database"),
+    }
+}
+
+fn log_unconfirmed(cause: RecoveryMark, is_alone: bool) {
+    let remedy = match (cause, is_alone) {
+        (RecoveryMark::Joining, _) => {
+            let remedy = "connect it to its peers with `symbolon node bootstrap`, or start a new cluster with \
+                 `symbolon node accept-database`";
+            return warn!(remedy, "this node has no users until it has synchronized with its cluster");
+        }
+        (_, true) => {
+            "stop the node and run `symbolon restore`, or continue with the current data by running `symbolon node accept-database`"
+        }
+        (_, false) => {
+            "start a peer with an intact database; if there is none, run `symbolon node accept-database` on the node \
+             with the most complete data"
+        }
+    };
+    error!(?cause, remedy, "this node will not serve requests until its database is confirmed");
+}
+
+/// The reason why an exchange failed.
+fn failure_reason(refusal: Option<Reject>) -> &'static str {
+    refusal.map_or("unreachable", Reject::name)
+}

@@ -1,0 +1,230 @@
+//! Metrics: counters, gauges and histograms, rendered as Prometheus text. It opens no port for them.
+
+use std::sync::{Mutex, OnceLock};
+
+use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
+use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
+use symbolon_core::gossip::Stats;
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+
+use super::gossip::CounterSnapshot;
+use crate::ports::DiskSpace;
+
+/// Upper bounds of the latency buckets, in seconds.
+const BUCKETS: [f64; 12] = [0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.05, 0.25, 1.0, 5.0];
+/// HTTP statuses with a counter of their own. All others are counted as status 0.
+const STATUSES: [u16; 20] =
+    [200, 201, 202, 204, 400, 401, 403, 404, 405, 408, 409, 413, 415, 421, 426, 429, 500, 502, 503, 0];
+pub(super) const METADATA: Metadata<'static> = Metadata::new("symbolon", Level::INFO, None);
+
+/// The group of endpoints by which requests are counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Route {
+    Token,
+    Introspect,
+    Revoke,
+    Jwks,
+    Discovery,
+    Session,
+    Admin,
+    Sync,
+    Gossip,
+    Ops,
+    Other,
+    ForwardAuth,
+}
+
+const ROUTES: [(Route, &str); 12] = [
+    (Route::Token, "token"),
+    (Route::Introspect, "introspect"),
+    (Route::Revoke, "revoke"),
+    (Route::Jwks, "jwks"),
+    (Route::Discovery, "discovery"),
+    (Route::Session, "session"),
+    (Route::Admin, "admin"),
+    (Route::Sync, "sync"),
+    (Route::Gossip, "gossip"),
+    (Route::Ops, "ops"),
+    (Route::Other, "other"),
+    (Route::ForwardAuth, "forward_auth"),
+];
+
+/// All metrics of one node.
+pub struct Metrics {
+    pub(super) recorder: PrometheusRecorder,
+    /// The replica's counters at the last reading.
+    pub(super) last_snapshot: Mutex<CounterSnapshot>,
+    handle: PrometheusHandle,
+    requests: [[OnceLock<Counter>; STATUSES.len()]; ROUTES.len()],
+    latency: [Histogram; ROUTES.len()],
+}
+
+/// How busy the driver is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DriverLoad {
+    /// Inputs in the queue.
+    pub queued: usize,
+    /// Callers and peers that wait for an answer.
+    pub calls: usize,
+    /// Writes on their way to the disk.
+    pub writes: u64,
+}
+
+impl Route {
+    /// The group to which a path belongs.
+    pub fn of(path: &str) -> Route {
+        match path {
+            "/token" => Route::Token,
+            "/introspect" => Route::Introspect,
+            "/revoke" => Route::Revoke,
+            "/jwks" | "/.well-known/jwks.json" | "/api/pkeys" => Route::Jwks,
+            "/livez" | "/readyz" | "/metrics" => Route::Ops,
+            "/api/gossip/sync" => Route::Sync,
+            _ if path.starts_with("/forward-auth/") => Route::ForwardAuth,
+            _ if path.starts_with("/.well-known/") => Route::Discovery,
+            _ if path.starts_with("/realms/") && path.contains("/.well-known/") => Route::Discovery,
+            "/api/login" | "/api/refresh" => Route::Session,
+            _ if path.starts_with("/api/auth/") => Route::Session,
+            _ if path.starts_with("/api/admin/") => Route::Admin,
+            _ if path.starts_with("/api/gossip/") => Route::Gossip,
+            _ => Route::Other,
+        }
+    }
+}
+
+impl Default for Metrics {
+    fn default() -> Metrics {
+        let recorder = PrometheusBuilder::new().set_buckets(&BUCKETS).expect("there are buckets").build_recorder();
+        let latency = ROUTES.map(|(_, name)| {
+            let key = Key::from_parts("symbolon_request_duration_seconds", vec![Label::new("route", name)]);
+            recorder.register_histogram(&key, &METADATA)
+        });
+        let handle = recorder.handle();
+        let meters =
+            Metrics { recorder, last_snapshot: Mutex::default(), handle, requests: Default::default(), latency };
+        meters.init_counters();
+        meters
+    }
+}
+
+impl Metrics {
+    /// A counter without labels.
+    pub fn counter(&self, name: &'static str) -> Counter {
+        self.recorder.register_counter(&Key::from_static_name(name), &METADATA)
+    }
+
+    /// A counter whose labels are fixed at compile time, so that callers cannot create more time series.
+    pub fn count<const N: usize>(&self, name: &'static str, labels: [(&'static str, &'static str); N]) -> Counter {
+        let labels = labels.map(|(name, value)| Label::from_static_parts(name, value)).to_vec();
+        self.recorder.register_counter(&Key::from_parts(name, labels), &METADATA)
+    }
+
+    /// Counts one request.
+    pub fn request(&self, route: Route, status: u16, micros: u64) {
+        let status_index = STATUSES.iter().position(|known| *known == status).unwrap_or(STATUSES.len() - 1);
+        let route_index = route as usize;
+        self.requests[route_index][status_index]
+            .get_or_init(|| {
+                let labels = vec![
+                    Label::new("route", ROUTES[route_index].1),
+                    Label::new("status", STATUSES[status_index].to_string()),
+                ];
+                self.recorder.register_counter(&Key::from_parts("symbolon_requests_total", labels), &METADATA)
+            })
+            .increment(1);
+        self.latency[route_index].record(micros as f64 / 1e6);
+    }
+
+    /// Counts a handshake of the replica link, by this node's side and by outcome.
+    pub fn link_handshake(&self, side: &'static str, outcome: &'static str) {
+        let key = key("symbolon_link_handshakes_total", &[("side", side), ("outcome", outcome)]);
+        self.recorder.register_counter(&key, &METADATA).increment(1);
+    }
+
+    /// Counts a mail by its delivery outcome.
+    pub fn mail(&self, outcome: &'static str) {
+        self.recorder.register_counter(&key("symbolon_mails_total", &[("outcome", outcome)]), &METADATA).increment(1);
+    }
+
+    /// Sets the gauge of open replica links.
+    pub fn links(&self, open: usize) {
+        self.gauge("symbolon_links", open as f64);
+    }
+
+    /// Sets the gauge for the expiry time of the certificate that callers see.
+    pub fn certificate_ends(&self, at: Wall) {
+        self.gauge("symbolon_certificate_expiry_timestamp_seconds", at.seconds() as f64);
+        // The released name.
+        self.gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
+    }
+
+    /// Sets the metrics of the ACME client. The counts of orders are totals since the start.
+    pub fn acme(&self, expiry: Option<Wall>, next_order: Option<Wall>, (issued, failed): (u64, u64)) {
+        let seconds = |at: Option<Wall>| at.map_or(0.0, |at| at.seconds() as f64);
+        self.gauge("symbolon_acme_certificate_expiry_timestamp_seconds", seconds(expiry));
+        self.gauge("symbolon_acme_next_order_timestamp_seconds", seconds(next_order));
+        self.count("symbolon_acme_orders_total", [("outcome", "ok")]).absolute(issued);
+        self.count("symbolon_acme_orders_total", [("outcome", "failed")]).absolute(failed);
+    }
+
+    /// Moves samples into their buckets. Must be called every few seconds, since samples use memory until then.
+    pub fn upkeep(&self) {
+        self.handle.run_upkeep();
+    }
+
+    /// Sets the gauges for the numbers of users, apps and groups.
+    pub fn members(&self, [users, apps, groups]: [u64; 3]) {
+        self.gauge("symbolon_users", users as f64);
+        self.gauge("symbolon_apps", apps as f64);
+        self.gauge("symbolon_groups", groups as f64);
+    }
+
+    /// Sets the gauges for the size of the database and the free disk space.
+    pub fn disk_space(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
+        self.gauge("symbolon_database_bytes", used_bytes as f64);
+        self.gauge("symbolon_disk_free_bytes", free_bytes as f64);
+    }
+
+    /// Renders all metrics as Prometheus text. The gauges show the current state of the driver, the view and gossip.
+    pub fn render(&self, load: DriverLoad, view: &View, is_ready: bool, stats: Option<&Stats>) -> String {
+        self.gauge("symbolon_queue_depth", load.queued as f64);
+        self.gauge("symbolon_open_calls", load.calls as f64);
+        self.gauge("symbolon_open_writes", load.writes as f64);
+        self.gauge("symbolon_view_cells", view.cells.len() as f64);
+        self.gauge("symbolon_view_nodes", view.nodes.len() as f64);
+        self.gauge("symbolon_ready", f64::from(u8::from(is_ready)));
+        if let Some(bytes) = resident_bytes() {
+            self.gauge("process_resident_memory_bytes", bytes as f64);
+        }
+        if let Some(stats) = stats {
+            self.gossip(stats);
+        }
+        self.counted()
+    }
+
+    /// Renders the metrics recorded so far, without reading the node's current state.
+    pub fn counted(&self) -> String {
+        self.handle.render()
+    }
+
+    fn gauge(&self, name: &'static str, value: f64) {
+        self.labelled(name, &[]).set(value);
+    }
+
+    pub(super) fn labelled(&self, name: &'static str, labels: &[(&'static str, &str)]) -> Gauge {
+        self.recorder.register_gauge(&key(name, labels), &METADATA)
+    }
+}
+
+pub(super) fn key(name: &'static str, labels: &[(&'static str, &str)]) -> Key {
+    Key::from_parts(name, labels.iter().map(|(k, v)| Label::new(*k, (*v).to_owned())).collect::<Vec<_>>())
+}
+
+/// The resident memory of this process, or `None` if there is no `/proc`.
+fn resident_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
+    Some(kib * 1024)
+}

@@ -1,0 +1,132 @@
+//! Runs slow work on threads of its own. A limited number of jobs run at once, a few more may wait, and all others
+//! are refused as overloaded.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use symbolon_core::crypto::{Crypto, JwsAlgorithm};
+use symbolon_core::oauth::ProbeResponse;
+use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
+use symbolon_server_base::crypto::password;
+use symbolon_server_base::net::fetch::Fetcher;
+use symbolon_server_base::ports::{BlockingPool, BoxFuture, Directory};
+use tokio::sync::Semaphore;
+
+/// The number of password checks that may wait for each one that can run. A check takes about 20 ms.
+const QUEUED_PER_SLOT: usize = 32;
+
+/// A pool with a limited number of threads.
+pub struct WorkerPool {
+    slots: Arc<Semaphore>,
+    pending: Arc<AtomicUsize>,
+    max_pending: usize,
+    crypto: Crypto,
+    fetcher: Arc<Fetcher>,
+    directory: Option<Arc<dyn Directory>>,
+}
+
+impl WorkerPool {
+    /// Creates a pool that hashes up to `slots` passwords at a time. HTTP requests go through `fetcher`, and user
+    /// lookups go to `directory`.
+    pub fn new(
+        slots: usize,
+        crypto: Crypto,
+        fetcher: Arc<Fetcher>,
+        directory: Option<Arc<dyn Directory>>,
+    ) -> WorkerPool {
+        WorkerPool {
+            slots: Arc::new(Semaphore::new(slots)),
+            pending: Arc::default(),
+            max_pending: slots.saturating_mul(1 + QUEUED_PER_SLOT),
+            crypto,
+            fetcher,
+            directory,
+        }
+    }
+}
+
+/// Counts a job from its arrival until it has ended or was cancelled.
+struct JobGuard(Arc<AtomicUsize>);
+
+impl Drop for JobGuard {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl BlockingPool for WorkerPool {
+    fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
+        let fetcher = self.fetcher.clone();
+        Box::pin(async move { fetcher.probe(call).await })
+    }
+
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        if let Work::Tell { app, address, text, signer, source } = work {
+            let fetcher = self.fetcher.clone();
+            return Box::pin(async move {
+                let delivered = fetcher.send_logout_token_for(source, &address, &signer.sign(text)).await;
+                Some(WorkResult::Told { app, heard: delivered })
+            });
+        }
+        if let Work::Call(call) = work {
+            let fetcher = self.fetcher.clone();
+            return Box::pin(async move { Some(fetcher.call(call).await) });
+        }
+        if let Work::Fetch { address, max_age, source } = work {
+            let fetcher = self.fetcher.clone();
+            return Box::pin(async move { Some(fetcher.document_for(source, address, max_age).await) });
+        }
+        if let Work::GenerateRsaKey = work {
+            return Box::pin(generate_rsa_key(self.crypto.clone()));
+        }
+        if let Work::AskDirectory(query) = work {
+            let Some(directory) = &self.directory else {
+                return Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent))));
+            };
+            let response = directory.attest(query);
+            return Box::pin(async move { response.await.map(WorkResult::Attested) });
+        }
+        let before = self.pending.fetch_add(1, Ordering::Relaxed);
+        let guard = JobGuard(self.pending.clone());
+        if before >= self.max_pending {
+            return Box::pin(std::future::ready(None));
+        }
+        let (slots, crypto) = (self.slots.clone(), self.crypto.clone());
+        Box::pin(async move {
+            let _guard = guard;
+            let _permit = slots.acquire_owned().await.expect("the semaphore is never closed");
+            // A job that panicked counts as not done.
+            tokio::task::spawn_blocking(move || run_password_work(work, &crypto)).await.ok().flatten()
+        })
+    }
+}
+
+/// Waits for the key that the provider generates on its own thread. After a timeout, the next request gets that key.
+async fn generate_rsa_key(crypto: Crypto) -> Option<WorkResult> {
+    const PAUSE: Duration = Duration::from_millis(20);
+    const ATTEMPTS: usize = 600;
+    for _ in 0..ATTEMPTS {
+        if let Some(key) = crypto.jws.generate(JwsAlgorithm::Rs256, &*crypto.random) {
+            return Some(WorkResult::RsaKey(key));
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    None
+}
+
+fn run_password_work(work: Work, crypto: &Crypto) -> Option<WorkResult> {
+    match work {
+        Work::VerifyPassword { password, hash } => {
+            let matches = password::verify(&password, &hash);
+            Some(WorkResult::Verified { hash, matches })
+        }
+        Work::HashPassword { password } => password::hash(&password, crypto).ok().map(WorkResult::Hashed),
+        Work::AskDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::Tell { .. } => None,
+        Work::Settle(_) | Work::Arbitrate(_) | Work::GenerateRsaKey => None,
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::WorkerPool as Threads;

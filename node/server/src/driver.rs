@@ -1,0 +1,306 @@
+//! The driver owns the replica: it hands events to it one at a time, and carries out their effects in order. It contains no rules of the protocol;
+//! `telemetry` decides which facts are logged and counted.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::config::MAX_FRAME_BYTES;
+use symbolon_core::fault::Reject;
+use symbolon_core::gossip::Stats;
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::replica::{
+    CallId, Destination, Effect, Effects, Endpoint, Event, ExchangeId, Fact, Replica, WriteId,
+};
+use symbolon_core::request::{Receipt, Unavailable};
+use symbolon_server_base::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
+use symbolon_server_base::runtime::handle::{Input, ReplicaAnswer, SharedState};
+use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::task;
+use tokio::sync::{mpsc, oneshot, watch};
+
+/// The maximum number of inputs handled in one batch, so that their writes share a transaction.
+const BATCH: usize = 64;
+/// The maximum number of pending disk writes. Beyond this limit the driver accepts no input.
+const MAX_OPEN_WRITES: u64 = 1024;
+/// The most callers and peers that may wait for an answer. Further ones are refused as busy.
+const MAX_OPEN_CALLS: usize = 16_384;
+
+/// The last writes may take this long when the node stops.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Why the driver stopped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ExitReason {
+    /// It was asked to stop.
+    Stopped,
+    /// The disk failed, so the replica must reboot from the stored data.
+    StoreFailed(String),
+    /// The stored data does not match its digest, so the replica must reboot empty.
+    Unsound,
+    /// A clone of this node is running, so this node must stop.
+    Superseded,
+}
+
+/// Owns a replica, and the channels that connect the replica to the store, to peers and to callers.
+pub struct Driver {
+    replica: Replica,
+    store: Box<dyn Store>,
+    reports: mpsc::UnboundedReceiver<StoreReport>,
+    ports: Ports,
+    shared: Arc<SharedState>,
+    completions: (mpsc::UnboundedSender<Event>, mpsc::UnboundedReceiver<Event>),
+    waiters: BTreeMap<CallId, Waiter>,
+    last_call: u64,
+    submitted: WriteId,
+    durable: WriteId,
+    scrub_interval: Duration,
+    end: Option<ExitReason>,
+    /// Inputs that arrived while no replica was running, and that no caller waits for.
+    deferred: Vec<Input>,
+    /// Inputs that were queued while no replica was running.
+    missed: usize,
+}
+
+enum Waiter {
+    Peer(oneshot::Sender<Result<Vec<u8>, Reject>>),
+    Caller(oneshot::Sender<ReplicaAnswer>),
+    Report(oneshot::Sender<Box<Stats>>),
+}
+
+impl Driver {
+    /// A driver over a booted replica and its open store.
+    pub fn new(
+        replica: Replica,
+        store: Box<dyn Store>,
+        reports: mpsc::UnboundedReceiver<StoreReport>,
+        ports: Ports,
+        shared: Arc<SharedState>,
+        scrub_interval: Duration,
+    ) -> Driver {
+        Driver {
+            replica,
+            store,
+            reports,
+            ports,
+            shared,
+            scrub_interval,
+            completions: mpsc::unbounded_channel(),
+            waiters: BTreeMap::new(),
+            last_call: 0,
+            submitted: WriteId(0),
+            durable: WriteId(0),
+            end: None,
+            deferred: Vec::new(),
+            missed: 0,
+        }
+    }
+
+    /// Prepares the driver to run after a replica restart. It handles the `deferred` inputs first. The first `missed`
+    /// inputs in the queue also predate the restart, and callers that wait for one of them get an error.
+    pub fn after_fault(self, deferred: Vec<Input>, missed: usize) -> Driver {
+        Driver { deferred, missed, ..self }
+    }
+
+    /// Runs until the node stops or the replica fails; `first` are the effects of booting. All submitted writes are
+    /// durable when this returns.
+    pub async fn run(
+        mut self,
+        first: Effects,
+        inputs: &mut mpsc::Receiver<Input>,
+        stop: &mut watch::Receiver<bool>,
+    ) -> ExitReason {
+        self.apply_effects(first);
+        let missed = std::mem::take(&mut self.missed);
+        std::mem::take(&mut self.deferred).into_iter().for_each(|input| self.admit(input));
+        self.missed = missed;
+        let mut batch = Vec::with_capacity(BATCH);
+        let mut scrub = tokio::time::interval(self.scrub_interval);
+        // An interval's first tick is immediate. Resetting it avoids a scrub at every start.
+        scrub.reset();
+        while self.end.is_none() {
+            let (deadline, _) = self.replica.deadline();
+            let wait = Duration::from_millis(deadline.0.saturating_sub(self.ports.clock.now().tick.0));
+            let accepts_input = self.submitted.0.saturating_sub(self.durable.0) < MAX_OPEN_WRITES;
+            tokio::select! {
+                biased;
+                () = stopped(stop) => self.end = Some(ExitReason::Stopped),
+                Some(report) = self.reports.recv() => self.report(report),
+                Some(event) = self.completions.1.recv() => self.step(event),
+                _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
+                () = tokio::time::sleep(wait) => self.step(Event::Tick),
+                count = inputs.recv_many(&mut batch, BATCH), if accepts_input => match count {
+                    0 => self.end = Some(ExitReason::Stopped),
+                    _ => batch.drain(..).for_each(|input| self.admit(input)),
+                },
+            }
+        }
+        self.finish().await
+    }
+
+    async fn finish(mut self) -> ExitReason {
+        if tokio::time::timeout(CLOSE_TIMEOUT, self.store.close()).await.is_err() {
+            tracing::error!("timed out flushing the last writes to disk; they were not acknowledged as durable");
+        }
+        // Callers whose writes became durable during the shutdown still get their responses.
+        while let Ok(report) = self.reports.try_recv() {
+            let StoreReport::Written(id) = report else { continue };
+            for effect in self.replica.handle(self.ports.clock.now(), Event::Written(id)) {
+                match effect {
+                    Effect::Answer { call, answer, receipt } => {
+                        answer_caller(self.waiters.remove(&call), (answer, receipt))
+                    }
+                    Effect::Reply { call, outcome } => reply_to_peer(self.waiters.remove(&call), outcome),
+                    _ => {}
+                }
+            }
+        }
+        self.end.unwrap_or(ExitReason::Stopped)
+    }
+
+    fn report(&mut self, report: StoreReport) {
+        let event = match report {
+            StoreReport::Written(id) => {
+                self.durable = id;
+                self.shared.set_down(false);
+                Event::Written(id)
+            }
+            StoreReport::Failed(reason) => {
+                self.end = Some(ExitReason::StoreFailed(reason.clone()));
+                Event::WriteFailed { reason }
+            }
+            StoreReport::Scrubbed { sound } => Event::Scrubbed { sound },
+        };
+        self.step(event);
+    }
+
+    fn admit(&mut self, input: Input) {
+        let is_missed = self.missed > 0;
+        self.missed = self.missed.saturating_sub(1);
+        if is_missed && input.is_awaited() {
+            return;
+        }
+        let full = self.waiters.len() >= MAX_OPEN_CALLS;
+        self.last_call += 1;
+        let call = CallId(self.last_call);
+        match input {
+            Input::Ask { answer, .. } if full => {
+                answer_caller(Some(Waiter::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
+            }
+            // Dropping the reply channel signals overload to the sender.
+            Input::Frame { .. } | Input::Report { .. } if full => {}
+            Input::Ask { actor, question, concern, answer } => {
+                self.waiters.insert(call, Waiter::Caller(answer));
+                self.step(Event::Ask { call, actor, question, concern });
+            }
+            Input::Report { answer } => {
+                self.waiters.insert(call, Waiter::Report(answer));
+                self.step(Event::Report { call });
+            }
+            Input::Watched => self.step(Event::Watched),
+            Input::AcceptClock => self.step(Event::AcceptClock),
+            Input::Note(row) => self.store.note(row),
+            Input::Noted { answer } => {
+                let flushed = self.store.noted();
+                task::spawn(async move {
+                    flushed.await;
+                    answer.send(()).ok();
+                });
+            }
+            Input::Reconfigure(config) => self.step(Event::Reconfigure(config)),
+            Input::Frame { bytes, reply } => {
+                self.waiters.insert(call, Waiter::Peer(reply));
+                self.step(Event::Frame { call, bytes });
+            }
+        }
+    }
+
+    fn step(&mut self, event: Event) {
+        let effects = self.replica.handle(self.ports.clock.now(), event);
+        self.apply_effects(effects);
+    }
+
+    fn apply_effects(&mut self, effects: Effects) {
+        for effect in effects {
+            match effect {
+                Effect::Write { id, batch } => {
+                    self.submitted = id;
+                    self.store.commit(id, batch);
+                }
+                // After a failure of the store, nothing of the new incarnation is durable yet, so readers keep the last view of the former one.
+                Effect::Publish(_) if self.shared.is_down() && !mutants::on(Mutant::UndurableViewPublished) => {}
+                Effect::Publish(view) => {
+                    self.ports.observer.published(&view);
+                    self.shared.publish(view);
+                }
+                Effect::Send { exchange, to, endpoint, frame } => self.send(exchange, to, endpoint, frame),
+                Effect::Reply { call, outcome } => reply_to_peer(self.waiters.remove(&call), outcome),
+                Effect::Answer { call, answer, receipt } => {
+                    answer_caller(self.waiters.remove(&call), (answer, receipt))
+                }
+                Effect::Report { call, stats } => {
+                    if let Some(Waiter::Report(to)) = self.waiters.remove(&call) {
+                        to.send(stats).ok();
+                    }
+                }
+                Effect::Work { call, work } => {
+                    let (work, done) = (self.ports.blocking_pool.work(work), self.completions.0.clone());
+                    task::spawn(async move {
+                        done.send(Event::Worked { call, outcome: work.await }).ok();
+                    });
+                }
+                Effect::Note(fact) => self.note(&fact),
+            }
+        }
+        self.shared.set_load(self.waiters.len(), self.submitted.0.saturating_sub(self.durable.0));
+    }
+
+    fn send(&self, exchange: ExchangeId, to: Destination, endpoint: Endpoint, frame: Vec<u8>) {
+        let (path, payload) = match endpoint {
+            Endpoint::Sync => ("/api/gossip/sync", Payload::Body(frame)),
+            Endpoint::WrappingKey => ("/api/gossip/wrapping-key", Payload::Header(frame)),
+        };
+        let view = self.replica.view();
+        let (node, timeout) = (view.identity.node.to_string(), view.config.gossip.round_timeout);
+        let (peer, origin, max_reply_bytes) = (to.node, to.address, MAX_FRAME_BYTES);
+        let request = PeerRequest { peer, origin, path, payload, node, proof: None, timeout, max_reply_bytes };
+        let (answer, done) = (self.ports.net.exchange(request), self.completions.0.clone());
+        task::spawn(async move {
+            let event = match answer.await {
+                Ok(bytes) => Event::Returned { exchange, bytes },
+                Err(NetError { status, reason, problem }) => {
+                    tracing::debug!(peer = %to.node, problem, "exchange failed");
+                    Event::Failed { exchange, status, reason }
+                }
+            };
+            done.send(event).ok();
+        });
+    }
+
+    fn note(&mut self, fact: &Fact) {
+        self.shared.facts.note(fact);
+        self.ports.observer.noted(fact);
+        match fact {
+            Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
+            Fact::Unsound => self.end = Some(ExitReason::Unsound),
+            Fact::Superseded { stops: true, .. } => self.end = Some(ExitReason::Superseded),
+            _ => {}
+        }
+    }
+}
+
+fn answer_caller(waiter: Option<Waiter>, answered: ReplicaAnswer) {
+    if let Some(Waiter::Caller(to)) = waiter {
+        to.send(answered).ok();
+    }
+}
+
+fn reply_to_peer(waiter: Option<Waiter>, outcome: Result<Vec<u8>, Reject>) {
+    if let Some(Waiter::Peer(to)) = waiter {
+        to.send(outcome).ok();
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::ExitReason as End;

@@ -1,0 +1,108 @@
+//! Backs up this node on the cluster's schedule, and deletes its expired backups.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::replica::IdentityKeys;
+use symbolon_core::state::{Activity, BackupSchedule};
+use symbolon_core::time::Wall;
+use symbolon_server_base::backup::destination::{Destination, check_space, scheduled_key};
+use symbolon_server_base::config::Settings;
+use symbolon_server_base::ports::Ports;
+use symbolon_server_base::runtime::handle::Handle;
+use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::task;
+use symbolon_server_web::settings::LiveSettings;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Node;
+use crate::storage::backup_job::BackupJob;
+
+/// How soon a new schedule takes effect.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often the directory is checked for a due backup.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(600);
+/// A backup that takes longer raises the alarm, because a network file system can block forever.
+const MAX_DURATION: Duration = Duration::from_secs(3600);
+
+pub(super) struct Scheduler {
+    pub ports: Ports,
+    pub keys: IdentityKeys,
+}
+
+impl Scheduler {
+    /// Starts the task, which ends when the node stops.
+    pub fn start(self, node: &Node) {
+        let (running, mut stop) =
+            (Arc::new(self).run(node.handle.clone(), node.settings.clone()), node.stop.subscribe());
+        task::spawn(async move {
+            tokio::select! {
+                biased;
+                () = stopped(&mut stop) => {}
+                () = running => {}
+            }
+        });
+    }
+
+    async fn run(self: Arc<Self>, handle: Handle, live: Arc<LiveSettings>) {
+        let mut next_check: Option<(BackupSchedule, Instant)> = None;
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let Some((schedule, settings)) = handle.view().backup_schedule().zip(live.node_settings()) else {
+                live.backup_failure.store(None);
+                next_check = None;
+                continue;
+            };
+            // Backups of stale data, or with a wrong time, must not displace good ones.
+            let now = self.ports.clock.now();
+            let is_ready = handle.view().may(Activity::Issue(now)) && !handle.is_down();
+            if !is_ready || next_check.is_some_and(|(checked, at)| checked == schedule && Instant::now() < at) {
+                continue;
+            }
+            let this = self.clone();
+            let job = self.ports.blocking_pool.compute(move || this.back_up_if_due(&settings, schedule, now.wall));
+            tokio::pin!(job);
+            let outcome = loop {
+                match timeout(MAX_DURATION, &mut job).await {
+                    Ok(outcome) => break outcome,
+                    Err(_) => fail(&live, "the backup has been running for more than an hour: check its disk".into()),
+                }
+            };
+            let outcome = outcome.unwrap_or_else(|| Err("internal error: see this node's log for details".into()));
+            next_check =
+                Some((schedule, Instant::now() + if outcome.is_ok() { CHECK_INTERVAL } else { RETRY_INTERVAL }));
+            match outcome {
+                Ok(()) => live.backup_failure.store(None),
+                Err(problem) => fail(&live, problem),
+            }
+        }
+    }
+
+    fn back_up_if_due(&self, settings: &Settings, schedule: BackupSchedule, now: Wall) -> Result<(), String> {
+        let destination = Destination::open(settings, self.keys.node())?;
+        if schedule.is_due(&destination.list()?, now) {
+            check_space(settings)?;
+            let (key, file) = (scheduled_key(settings)?, destination.file(now));
+            let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging())?;
+            let snapshot = job.snapshot(now)?;
+            if snapshot.is_unconfirmed {
+                return Ok(());
+            }
+            job.write(&snapshot, key.as_ref())?;
+            let bytes = job.finish(&snapshot, &file)?;
+            tracing::info!(file = %file.display(), bytes, "scheduled backup written");
+        }
+        // A current backup exists. This runs at every check, so that the alarm lasts until a deletion succeeds.
+        for file in schedule.expired(&destination.list()?, now).into_iter().map(|made| destination.file(made)) {
+            std::fs::remove_file(&file).map_err(|problem| format!("{}: {problem}", file.display()))?;
+            tracing::info!(file = %file.display(), "expired backup deleted");
+        }
+        Ok(())
+    }
+}
+
+fn fail(live: &LiveSettings, problem: String) {
+    tracing::error!(problem, "the scheduled backup failed");
+    live.backup_failure.store(Some(Arc::new(problem)));
+}

@@ -1,0 +1,67 @@
+//! The files that a node's configuration names: the data directory, provider secrets, users and the cluster file.
+
+use symbolon_core::config::StaticUser;
+use symbolon_core::state::Roster;
+use symbolon_server_base::config::cluster_file::ClusterFile;
+use symbolon_server_base::config::{self, Settings, UsersError};
+
+use super::NodeError;
+
+pub(super) fn create_data_dir(settings: &Settings) -> Result<(), NodeError> {
+    let failed = |source| NodeError::Io { key: "node.data_dir", path: settings.data_dir.clone(), source };
+    std::fs::create_dir_all(&settings.data_dir).map_err(failed)
+}
+
+/// The upstream providers, with the secrets from their files.
+pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
+    symbolon_server_base::config::upstreams::with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
+        key: "upstream.client_secret_file",
+        path,
+        source: std::io::Error::other(problem),
+    })
+}
+
+/// The users of the static file. Warnings about the file are logged.
+pub fn users(settings: &Settings) -> Result<Vec<StaticUser>, NodeError> {
+    let (users, warnings) = users_with_warnings(settings)?;
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    Ok(users)
+}
+
+/// The users of the static file, and the warnings about it.
+pub fn users_with_warnings(settings: &Settings) -> Result<(Vec<StaticUser>, Vec<UsersError>), NodeError> {
+    let Some(path) = &settings.users_file else { return Ok(Default::default()) };
+    let text =
+        config::text(path).map_err(|source| NodeError::Io { key: "users.file", path: path.clone(), source })?;
+    Ok(config::parse_users_with_warnings(path, &text)?)
+}
+
+/// The file that records which cluster the node belongs to, if there is one.
+pub fn cluster(settings: &Settings) -> Result<Option<ClusterFile>, NodeError> {
+    let path = settings.cluster_file();
+    ClusterFile::read(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })
+}
+
+/// Whether a node without a database can get its data back: it has joined a cluster, and the copy of its peers exists.
+pub fn knows_its_peers(settings: &Settings) -> bool {
+    let has_joined = |file: ClusterFile| file.statements.iter().any(|said| said.invitation.is_some());
+    settings.peers_file().exists() && cluster(settings).ok().flatten().is_some_and(has_joined)
+}
+
+/// Writes the cluster file again if it was lost. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
+/// written.
+pub(super) fn rewrite_cluster_file(settings: &Settings, roster: &Roster) {
+    let Some(file) = ClusterFile::of(roster) else { return };
+    let path = settings.cluster_file();
+    match file.write(&path) {
+        Ok(()) => tracing::info!(
+            path = %path.display(),
+            "the cluster file was missing and has been recreated from local data"
+        ),
+        Err(problem) => tracing::warn!(
+            %problem,
+            path = %path.display(),
+            "the cluster file is missing and cannot be recreated"
+        ),
+    }
+}

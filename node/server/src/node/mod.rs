@@ -1,0 +1,635 @@
+//! Starts a node from its settings and ports, and supervises it until it stops. The CLI, the tests and the simulator
+//! all use it.
+
+mod backups;
+mod certificates;
+mod files;
+mod reload;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use symbolon_core::admin::RecoveryReview;
+use symbolon_core::config::Config;
+use symbolon_core::replica::{BootError, ClusterKeyError, Effects, IdentityKeys, Replica};
+use symbolon_server_base::callers::TrustedProxies;
+use symbolon_server_base::certificate::CertificateFiles;
+use symbolon_server_base::cluster::kubernetes::KubernetesClient;
+use symbolon_server_base::cluster::link::{Identity, LinkEndpoint, Links, MAX_HANDSHAKES, TlsSessions};
+use symbolon_server_base::cluster::members::PeerQueryClient;
+use symbolon_server_base::cluster::peer_http::HttpNet;
+use symbolon_server_base::config::cluster_file::ClusterFile;
+use symbolon_server_base::config::{IssuerLocation, SecretError, Settings, UsersError, warn_if_no_admin_group};
+use symbolon_server_base::crypto::identity::{self, IdentityError};
+use symbolon_server_base::crypto::provider as crypto;
+use symbolon_server_base::directory::{self, DirectoryError, Ldap};
+use symbolon_server_base::ldap::LdapServer;
+use symbolon_server_base::mail::{self, MailConfigError, Smtp};
+use symbolon_server_base::net::dial::TcpDial;
+use symbolon_server_base::net::fetch::Fetcher;
+use symbolon_server_base::net::listeners::{HEALTH_CONNECTIONS, Listeners};
+use symbolon_server_base::net::server::{Listen, ListenError, Server, clamp_to_file_limit, listen};
+use symbolon_server_base::pki::tls::{self, ServerTls, TlsError};
+use symbolon_server_base::ports::{
+    BoxFuture, Mail, Net, NoopObserver, PodVerifier, Ports, Store, StoreError, StoreReport,
+};
+use symbolon_server_base::runtime::clock::{CryptoEntropy, SystemClock};
+use symbolon_server_base::runtime::handle::{Handle, Input, QUEUE_CAPACITY, SharedState};
+use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::task;
+use symbolon_server_base::telemetry::{FactLogger, Metrics};
+use symbolon_server_web::http::{HttpOptions, Responder};
+use symbolon_server_web::settings::{LiveSettings, NetworkConnector};
+use symbolon_server_web::setup::branding::{Branding, BrandingError};
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
+use tokio::task::{JoinHandle, JoinSet};
+
+pub use self::files::{cluster, knows_its_peers, upstreams, users, users_with_warnings};
+use self::files::{create_data_dir, rewrite_cluster_file};
+pub use self::reload::Reloader;
+use crate::blocking_pool::WorkerPool;
+use crate::driver::{Driver, ExitReason};
+use crate::failure_delay::FailureDelay;
+use crate::storage::recording::Recording;
+use crate::storage::store::SqliteStorage;
+
+/// After a failure of the store, the next boot waits this long.
+const REBOOT_PAUSE: Duration = Duration::from_secs(1);
+/// Samples of histograms are sorted into buckets this often.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Why a node failed to start or stopped with an error.
+#[derive(Debug, thiserror::Error)]
+pub enum NodeError {
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    #[error("users.file: {0}")]
+    Users(#[from] UsersError),
+    /// A TLS certificate or key cannot be used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// A file that the section `acme` names cannot be used.
+    #[error("{0}")]
+    Acme(String),
+    /// The secrets of the replica link cannot be used.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+    /// The logo or the texts of the pages cannot be used.
+    #[error(transparent)]
+    Branding(#[from] BrandingError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    #[error(transparent)]
+    Mail(#[from] MailConfigError),
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("cannot start the replica: {0}")]
+    Boot(#[from] BootError),
+    /// A problem with a file that records the node's cluster or its peers.
+    #[error("node.identity_file: {path}: {doubt}", path = path.display())]
+    Belonging {
+        /// The affected file.
+        path: PathBuf,
+        doubt: ClusterKeyError,
+    },
+    /// A file or directory cannot be accessed.
+    #[error("{key}: {path}: {source}", path = path.display())]
+    Io {
+        /// The configuration key that names the file.
+        key: &'static str,
+        /// The affected path.
+        path: PathBuf,
+        /// The operating system's error.
+        source: std::io::Error,
+    },
+    /// Pods may join, but this node is not a pod itself, so it cannot verify their tokens at the API server.
+    #[error("kubernetes.account: {0}")]
+    NoPod(String),
+    /// Another process has this identity.
+    #[error("another process is running with this node's identity: stop one of them and give it a new identity")]
+    Superseded,
+}
+
+impl NodeError {
+    /// Whether the stored data is at fault: rows are unreadable or do not match their digest, or the database file is
+    /// corrupt.
+    fn is_corruption(&self) -> bool {
+        match self {
+            NodeError::Boot(error) => matches!(error, BootError::Unsound | BootError::BadRow { .. }),
+            NodeError::Store(error) => error.is_corrupt(),
+            NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
+            NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
+            NodeError::NoPod(_) | NodeError::Acme(_) => false,
+            NodeError::Belonging { .. } | NodeError::Io { .. } | NodeError::Superseded => false,
+        }
+    }
+}
+
+pub struct Node {
+    /// The address on which the node listens.
+    pub address: SocketAddr,
+    /// The handle for reading the replica's state and sending it requests.
+    pub handle: Handle,
+    tls: Option<Arc<ArcSwap<ServerTls>>>,
+    mtls: Option<Arc<ArcSwap<ServerTls>>>,
+    net: Arc<dyn Net>,
+    /// The client for queries to the other cluster members.
+    pub members: Arc<PeerQueryClient>,
+    mail: Arc<dyn Mail>,
+    settings: Arc<LiveSettings>,
+    pub links: Option<Arc<Links>>,
+    stop: watch::Sender<bool>,
+    running: JoinHandle<Result<(), NodeError>>,
+    recording: Option<Arc<Recording>>,
+}
+
+/// Everything that a node needs to start, after all files have been read.
+pub struct NodeSetup {
+    /// Where its listener is bound.
+    pub address: SocketAddr,
+    pub keys: IdentityKeys,
+    /// The replica's configuration.
+    pub config: Arc<Config>,
+    /// The server's TLS configuration; `None` for plain HTTP.
+    pub tls: Option<Arc<ServerTls>>,
+    /// The port at which clients may present certificates (`mtls.listen`), if there is one.
+    pub for_clients: Option<(TcpListener, Arc<ServerTls>)>,
+    /// The port for health checks (`health.listen`), if there is one.
+    pub for_health_checks: Option<Arc<TcpListener>>,
+    /// The LDAP server, which may have no ports.
+    pub ldap: LdapServer,
+    /// The node's end of the replica link; without one, all frames go over HTTP.
+    pub link: Option<LinkEndpoint>,
+    /// The maximum number of concurrent connections per port.
+    pub max_connections: usize,
+    /// The trusted load balancers and proxies.
+    pub callers: TrustedProxies,
+    /// How often the disk is checked.
+    pub scrub_interval: Duration,
+    pub branding: Branding,
+    /// The node's certificate files, with any CA by which it signs for other members; `None` without TLS.
+    pub office: Option<CertificateFiles>,
+    /// Where the issuer URL is configured.
+    pub issuer_place: IssuerLocation,
+    /// The configuration from which the other fields were made, for showing and adopting its sections.
+    pub settings: Option<Box<Settings>>,
+}
+
+pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
+    let crypto = crypto::production();
+    let clock = Arc::new(SystemClock::default());
+    let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
+    let fetcher = Fetcher::new(settings.outgoing_ca.as_deref(), settings.calls_private_addresses)?;
+    let fetcher = Arc::new(fetcher.with_proxies(&settings.proxies));
+    let directory = Ldap::of(&settings.directory)?;
+    let pods = match settings.kubernetes_account.as_str() {
+        "" => None,
+        account => Some(KubernetesClient::of_this_pod(account).map_err(NodeError::NoPod)?),
+    };
+    Ok(Ports {
+        net: Arc::new(HttpNet::new(Arc::new(TcpDial), trust)),
+        storage: Arc::new(SqliteStorage::new(settings.database(), settings.peers_file(), clock.clone())),
+        clock,
+        entropy: Arc::new(CryptoEntropy(crypto.clone())),
+        blocking_pool: Arc::new(WorkerPool::new(
+            settings.password_hashes,
+            crypto.clone(),
+            fetcher,
+            directory.clone(),
+        )),
+        directory,
+        mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
+        connector: Arc::new(NetworkConnector::new(settings)),
+        kerberos: directory::kerberos::implementation(),
+        acceptor: directory::kerberos::acceptor(settings)?,
+        pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn PodVerifier>),
+        observer: Arc::new(NoopObserver),
+        crypto,
+    })
+}
+
+impl Node {
+    /// Starts a node on the sockets and files of this machine: when this returns, it listens and its replica is booted.
+    ///
+    /// # Errors
+    /// A file, the listen address or the store cannot be used, or [`Node::start_on`] fails.
+    pub async fn start(settings: &Settings, ports: Ports) -> Result<Node, NodeError> {
+        Node::start_at(None, settings, ports).await
+    }
+
+    /// Starts a node as [`Node::start`] does, but on sockets that are open already, if there are any.
+    ///
+    /// # Errors
+    /// The errors of [`Node::start`].
+    pub async fn start_at(
+        listeners: Option<Listeners>,
+        settings: &Settings,
+        mut ports: Ports,
+    ) -> Result<Node, NodeError> {
+        let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
+        let cluster = cluster(settings)?;
+        let has_cluster_file = cluster.is_some();
+        let config = replica_config(settings, cluster, &keys, &ports)?;
+        let branding = Branding::read(settings)?;
+        branding.languages.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+        let tls = match settings.plain {
+            true => None,
+            false => Some(tls::server_of(settings)?),
+        };
+        create_data_dir(settings)?;
+        let listeners = match listeners {
+            Some(listeners) => listeners,
+            None => Listeners::open(settings).await?,
+        };
+        let for_clients = open_mtls_port(settings).await?;
+        let link = open_link(settings, &mut ports, &keys).await?;
+        let max_connections = connection_limit(settings, 1 + usize::from(for_clients.is_some()));
+        let mut setup = NodeSetup {
+            address: listeners.callers.local_addr().unwrap_or(settings.listen),
+            keys,
+            config: Arc::new(config),
+            tls,
+            for_clients,
+            for_health_checks: listeners.health,
+            ldap: LdapServer::open(settings).await?,
+            link: Some(link),
+            max_connections,
+            callers: settings.callers.clone(),
+            scrub_interval: settings.scrub_interval,
+            branding,
+            office: CertificateFiles::of(settings),
+            issuer_place: settings.issuer_place.clone(),
+            settings: Some(Box::new(settings.clone())),
+        };
+        let acme = certificates::prepare_acme(settings, &mut setup).await?;
+        let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
+        let clock = ports.clock.clone();
+        let backups = backups::Scheduler { ports: ports.clone(), keys: setup.keys.clone() };
+        let recording = Recording::of(settings, &mut ports);
+        let node = Node::start_on(listeners.callers, setup, ports).await.map_err(|problem| match problem {
+            NodeError::Boot(BootError::Belonging(doubt)) => {
+                NodeError::Belonging { path: settings.cluster_file(), doubt }
+            }
+            other => other,
+        })?;
+        if !has_cluster_file {
+            rewrite_cluster_file(settings, &node.handle.view().roster);
+        }
+        certificates::maintain(&node, acme, clock);
+        backups.start(&node);
+        if let Some(directory) = directory {
+            let (file, interval, stop) =
+                (settings.hosts_file(), settings.directory.nodes_interval, node.stop.subscribe());
+            task::spawn(directory::poll(directory, node.handle.clone(), file, interval, stop));
+        }
+        Ok(node.with_recording(recording))
+    }
+
+    /// Attaches an event recording to the node. The recording ends when the node stops.
+    fn with_recording(self, recording: Option<Arc<Recording>>) -> Node {
+        if let Some(recording) = recording.clone() {
+            task::spawn(recording.monitor_clocks(self.handle.clone(), self.stop.subscribe()));
+        }
+        Node { recording, ..self }
+    }
+
+    /// Starts a node behind this listener. It reaches the world outside only through the listener and the ports.
+    ///
+    /// # Errors
+    /// The store cannot be opened, or the replica refuses the stored data.
+    pub async fn start_on(listener: impl Listen, setup: NodeSetup, mut ports: Ports) -> Result<Node, NodeError> {
+        let NodeSetup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } =
+            setup;
+        let NodeSetup { callers, scrub_interval, branding, office, issuer_place, settings, ldap, .. } = setup;
+        let callers = Arc::new(callers);
+        let meters = Arc::new(Metrics::default());
+        let signer = keys.shared_signer();
+        let (identity, keys) = (keys.clone(), IdentityBytes(keys.to_bytes()));
+        let incarnation = boot(&ports, &config, &keys).await?;
+        let shared = Arc::new(SharedState::new(incarnation.replica.view(), FactLogger::new(&meters)));
+        let (handle, inputs) = Handle::new(shared.clone());
+        FailureDelay::install(&mut ports, &handle);
+        let settings = LiveSettings::install(&mut ports, &handle, settings.as_deref(), &branding);
+        let members = Arc::new(PeerQueryClient::new(handle.clone(), &ports, &identity));
+        let links = link.as_ref().map(|port| port.links.clone());
+        let (tls, net) = (tls.map(|tls| Arc::new(ArcSwap::new(tls))), ports.net.clone());
+        let stop = watch::Sender::new(false);
+        let front = HttpOptions {
+            meters: meters.clone(),
+            branding,
+            settings: settings.clone(),
+            callers: callers.clone(),
+            tls: tls.clone(),
+            office,
+            issuer_place,
+            stop: stop.subscribe(),
+        };
+        let responder = Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), front);
+        task::spawn(responder.clone().keep_rechecking_directory(stop.subscribe()));
+
+        let mail = ports.mail.clone();
+        let for_clients = for_clients.map(|(listener, tls)| Server {
+            listener: Arc::new(listener),
+            tls: Some(Arc::new(ArcSwap::new(tls))),
+            responder: Arc::new(responder.clone()),
+            max_connections,
+            callers: callers.clone(),
+        });
+        let mtls = for_clients.as_ref().and_then(|server| server.tls.clone());
+        let for_health_checks = for_health_checks.map(|listener| health_server(listener, &responder));
+        let ldap = ldap.run(responder.ldap_backend(), stop.subscribe());
+        let extra = for_clients.into_iter().chain(for_health_checks).collect();
+        let server =
+            Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
+        let linking = maintain_links(link, &handle, &meters, stop.subscribe());
+        let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
+        let services = Services { server: Box::pin(server.run(stop.subscribe())), extra, ldap, linking, responder };
+        let running = supervisor.spawn(incarnation, inputs, services);
+        let recording = None;
+        Ok(Node { address, handle, tls, mtls, net, members, mail, settings, links, stop, running, recording })
+    }
+
+    /// Asks the node to stop; [`Node::ended`] resolves once it has stopped.
+    pub fn stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// A switch that stops the node, for code that waits for signals.
+    pub fn stopper(&self) -> watch::Sender<bool> {
+        self.stop.clone()
+    }
+
+    /// Waits until the node has stopped, with open requests answered and the last writes on disk.
+    pub async fn ended(self) -> Result<(), NodeError> {
+        let outcome = self.running.await;
+        if let Some(recording) = self.recording {
+            recording.end().await;
+        }
+        outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+    }
+}
+
+fn health_server(listener: Arc<TcpListener>, responder: &Responder) -> Server<Arc<TcpListener>> {
+    let responder = Arc::new(responder.for_health_checks());
+    Server { listener, tls: None, responder, max_connections: HEALTH_CONNECTIONS, callers: Arc::default() }
+}
+
+/// The configuration of the replica. A member that has lost both its database and the copy of its peers is refused.
+fn replica_config(
+    settings: &Settings,
+    cluster: Option<ClusterFile>,
+    keys: &IdentityKeys,
+    ports: &Ports,
+) -> Result<Config, NodeError> {
+    let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
+    if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
+        return Err(NodeError::Belonging { path: settings.peers_file(), doubt: ClusterKeyError::Alone });
+    }
+    let mut config = Config { upstreams: upstreams(settings)?, ..settings.replica(users(settings)?, cluster) };
+    if let Some(hosts) = &mut config.directory_hosts {
+        let path = settings.hosts_file();
+        *hosts = directory::load_saved(&path).map_err(|source| NodeError::Io {
+            key: "node.identity_file",
+            path,
+            source,
+        })?;
+    }
+    Ok(config)
+}
+
+/// The connection limit for each of `ports` ports, reduced to fit the process's limit on open files.
+fn connection_limit(settings: &Settings, ports: usize) -> usize {
+    let spare_files =
+        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
+    let spare_files =
+        spare_files + settings.acme.http_listen.map_or(0, |_| symbolon_server_base::acme::HTTP01_CONNECTIONS);
+    let spare_files = spare_files + settings.ldap.ports() * settings.ldap.connections;
+    clamp_to_file_limit(settings.connections * ports, spare_files) / ports
+}
+
+/// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.
+async fn open_mtls_port(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
+    let Some(address) = settings.mtls_listen else { return Ok(None) };
+    let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.authorities())?;
+    Ok(Some((listen("mtls.listen", address).await?, tls)))
+}
+
+/// Opens this node's end of the replica link, and makes `ports.net` send frames over open links.
+async fn open_link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Result<LinkEndpoint, NodeError> {
+    let links = Links::new(ports.net.clone(), settings.link.secrets()?);
+    let listener = match settings.link.listen {
+        Some(address) => Some(listen("link.listen", address).await?),
+        None => None,
+    };
+    ports.net = links.clone();
+    let sessions = Arc::new(TlsSessions::new(listener, Identity::new(keys.shared_signer())));
+    Ok(LinkEndpoint { sessions, links, crypto: ports.crypto.clone() })
+}
+
+/// Keeps the replica links open until the node stops. It resolves at once if the node has none.
+fn maintain_links(
+    link: Option<LinkEndpoint>,
+    handle: &Handle,
+    meters: &Arc<Metrics>,
+    stop: watch::Receiver<bool>,
+) -> BoxFuture<()> {
+    match link {
+        Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop)),
+        None => Box::pin(std::future::ready(())),
+    }
+}
+
+/// The identity as bytes, since every boot consumes the parsed keys.
+struct IdentityBytes(zeroize::Zeroizing<[u8; 128]>);
+
+/// One incarnation of the replica, from boot to end.
+struct Incarnation {
+    replica: Replica,
+    boot_effects: Effects,
+    store: Box<dyn Store>,
+    reports: mpsc::UnboundedReceiver<StoreReport>,
+}
+
+/// Boots the replica from what is on disk. Damaged data is moved aside, and the replica then begins empty.
+async fn boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> Result<Incarnation, NodeError> {
+    match try_boot(ports, config, keys).await {
+        Err(problem) if problem.is_corruption() => {
+            let lies = ports.storage.set_aside()?;
+            tracing::error!(
+                %problem,
+                lies,
+                "the database is damaged and was moved aside; starting with an empty database: the node recovers its \
+                 data from its peers, and without peers you must restore a backup"
+            );
+            try_boot(ports, config, keys).await
+        }
+        outcome => outcome,
+    }
+}
+
+async fn try_boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> Result<Incarnation, NodeError> {
+    let (sender, reports) = mpsc::unbounded_channel();
+    let (store, recovered) = ports.storage.open(sender)?;
+    let keys = IdentityKeys::from_bytes(&ports.crypto, keys.0.as_slice()).expect("these bytes came from keys");
+    let (seed, now, is_restored) = (ports.entropy.seed(), ports.clock.now(), recovered.is_restored());
+    match Replica::boot(config.clone(), ports.crypto.clone(), keys, recovered, seed, now) {
+        Ok((replica, boot_effects)) => {
+            ports.observer.booted(&replica.view());
+            warn_if_no_admin_group(&replica.view());
+            if is_restored && replica.view().pinned.is_empty() {
+                let RecoveryReview { administrators, providers } = RecoveryReview::of(&replica.view());
+                tracing::warn!(
+                    ?administrators,
+                    ?providers,
+                    "review these administrators and providers: changes made after the backup are lost"
+                );
+            }
+            Ok(Incarnation { replica, boot_effects, store, reports })
+        }
+        Err(error) => {
+            store.close().await;
+            Err(error.into())
+        }
+    }
+}
+
+/// The tasks that a node runs beside its driver.
+struct Services {
+    /// Serves `http.listen` until the node stops.
+    server: BoxFuture<()>,
+    /// The servers for clients with certificates and for health checks.
+    extra: Vec<Server<Arc<TcpListener>>>,
+    /// Serves LDAP until the node stops.
+    ldap: BoxFuture<()>,
+    /// Keeps the replica links open until the node stops.
+    linking: BoxFuture<()>,
+    responder: Responder,
+}
+
+/// Drives the node's replica, and reboots it after a storage failure.
+struct Supervisor {
+    ports: Ports,
+    keys: IdentityBytes,
+    shared: Arc<SharedState>,
+    scrub_interval: Duration,
+    meters: Arc<Metrics>,
+    stop: watch::Sender<bool>,
+}
+
+/// Drains the input queue while no replica runs. Inputs that await an answer are dropped, which signals the failure to
+/// their callers. Never returns.
+async fn drain_inputs(inputs: &mut mpsc::Receiver<Input>, deferred: &mut Vec<Input>) {
+    while let Some(input) = inputs.recv().await {
+        if !input.is_awaited() && deferred.len() < QUEUE_CAPACITY {
+            deferred.push(input);
+        }
+    }
+    std::future::pending().await
+}
+
+impl Supervisor {
+    /// Runs the node on a task of its own. This function is not generic, so the driver is compiled only in this crate.
+    fn spawn(
+        self,
+        incarnation: Incarnation,
+        inputs: mpsc::Receiver<Input>,
+        services: Services,
+    ) -> JoinHandle<Result<(), NodeError>> {
+        tokio::spawn(self.run(incarnation, inputs, services))
+    }
+
+    async fn run(
+        self,
+        incarnation: Incarnation,
+        inputs: mpsc::Receiver<Input>,
+        services: Services,
+    ) -> Result<(), NodeError> {
+        let Services { server, extra, ldap, linking, responder } = services;
+        let meters = self.meters.clone();
+        let stop = self.stop.clone();
+        // The driver outlives the server, so that open requests still get their answers.
+        let (driver_stop, driver_stopped) = watch::channel(false);
+        let auditing = responder.clone().maintain_audit_log();
+        let notifying = async {
+            _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().keep_notifying_users())
+        };
+        let extra: JoinSet<()> = extra.into_iter().map(|server| server.run(stop.subscribe())).collect();
+        let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, linking)) };
+        let shared = self.shared.clone();
+        let upkeep = async {
+            loop {
+                tokio::time::sleep(UPKEEP_INTERVAL).await;
+                meters.upkeep();
+                shared.facts.upkeep(tokio::time::Instant::now());
+            }
+        };
+        let driving = self.drive_incarnations(incarnation, inputs, driver_stopped);
+        tokio::pin!(serving, driving, upkeep, notifying, auditing);
+        let ended_early = tokio::select! {
+            biased;
+            outcome = &mut driving => Some(outcome),
+            () = &mut serving => None,
+            () = &mut upkeep => None,
+            () = &mut notifying => None,
+            () = &mut auditing => None,
+        };
+        stop.send_replace(true);
+        match ended_early {
+            Some(outcome) => {
+                serving.await;
+                outcome
+            }
+            None => {
+                driver_stop.send_replace(true);
+                driving.await
+            }
+        }
+    }
+
+    async fn drive_incarnations(
+        self,
+        mut incarnation: Incarnation,
+        mut inputs: mpsc::Receiver<Input>,
+        mut stop: watch::Receiver<bool>,
+    ) -> Result<(), NodeError> {
+        let (mut deferred, mut missed) = (Vec::new(), 0);
+        loop {
+            let Incarnation { replica, boot_effects, store, reports } = incarnation;
+            let driver =
+                Driver::new(replica, store, reports, self.ports.clone(), self.shared.clone(), self.scrub_interval);
+            match driver.after_fault(deferred, missed).run(boot_effects, &mut inputs, &mut stop).await {
+                ExitReason::Stopped => return Ok(()),
+                ExitReason::Superseded => return Err(NodeError::Superseded),
+                ExitReason::Unsound => {
+                    self.ports.storage.set_aside()?;
+                }
+                ExitReason::StoreFailed(_) => {}
+            }
+            self.shared.set_down(true);
+            deferred = Vec::new();
+            incarnation = loop {
+                tokio::select! {
+                    biased;
+                    () = stopped(&mut stop) => return Ok(()),
+                    () = tokio::time::sleep(REBOOT_PAUSE) => {}
+                    () = drain_inputs(&mut inputs, &mut deferred) => {}
+                }
+                match boot(&self.ports, &self.shared.config(), &self.keys).await {
+                    Ok(incarnation) => break incarnation,
+                    Err(problem) => self.shared.facts.store_failed(&problem.to_string()),
+                }
+            };
+            missed = inputs.len();
+        }
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::NodeSetup as Setup;

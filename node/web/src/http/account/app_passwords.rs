@@ -1,0 +1,129 @@
+//! The account page's section on app passwords, and the page that shows a new one.
+
+use std::time::Duration;
+
+use askama::Template;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::login::{AppPasswordStatus, CreateAppPassword, RevokeAppPasswords, Session};
+use symbolon_core::request::Actor;
+use symbolon_core::state::{Client, Namespace, View};
+use symbolon_core::time::Wall;
+
+use super::form::AccountForm;
+use super::{EarlyResponse, date_element};
+use crate::http::middleware::read::brief_wait;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::pages::problem::unavailable_page;
+use crate::http::pages::response::{render, see_other};
+use crate::http::pages::{PageContext, Site};
+use crate::i18n::{SafeHtml, Texts};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/account/app-passwords", post(create))
+        .route("/ui/account/app-passwords/revoke", post(revoke))
+}
+
+/// An app password in a list.
+pub(in crate::http) struct AppPasswordRow<'a> {
+    pub(in crate::http) id: String,
+    pub(in crate::http) name: String,
+    /// The app, and the username that it expects.
+    pub(in crate::http) usage: SafeHtml<'a>,
+    /// When it was created, and when it expires.
+    pub(in crate::http) dates: SafeHtml<'a>,
+    /// Why it is not accepted.
+    pub(in crate::http) problem: Option<SafeHtml<'a>>,
+}
+
+pub(super) struct AppPasswordSection<'a> {
+    pub(super) passwords: Vec<AppPasswordRow<'a>>,
+    /// The names and IDs of the apps for which the user can create a password.
+    pub(super) apps: Vec<(String, String)>,
+}
+
+impl<'a> AppPasswordSection<'a> {
+    pub(super) fn of(app: &'a PageContext, view: &View, session: &Session) -> AppPasswordSection<'a> {
+        let apps = view.apps_for_passwords(session).map(|(id, client)| (client.name.clone(), id.to_owned()));
+        let mut apps: Vec<_> = apps.collect();
+        apps.sort_by_cached_key(|(name, _)| name.to_lowercase());
+        AppPasswordSection { passwords: rows(&app.text, view, &session.user, app.now()), apps }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "app-password.html")]
+struct CreatedPage<'a> {
+    site: Site,
+    app: &'a str,
+    username: &'a str,
+    password: &'a str,
+}
+
+/// An app's name, and the username that it expects. The app may still know a renamed user by the original name.
+fn names<'a>(view: &'a View, client: &'a str, user: &'a str) -> (&'a str, &'a str) {
+    let app = view.get::<Client>(client);
+    (app.map_or(client, |app| &app.name), view.name_for_app(app, Namespace::Users, user))
+}
+
+/// A user's app passwords, for the account page and the console.
+pub(in crate::http) fn rows<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AppPasswordRow<'a>> {
+    let own = &text.app_passwords;
+    let shown = view.app_passwords(user).into_iter().map(|(id, password)| {
+        let ((app, username), created) = (names(view, &password.client, user), date_element(text, password.created));
+        AppPasswordRow {
+            id: id.to_owned(),
+            name: password.name.clone(),
+            usage: own.usage(app, username),
+            dates: match password.expires {
+                Some(expires) => own.valid_until(created, date_element(text, expires)),
+                None => own.valid_since(created),
+            },
+            problem: match view.app_password_status(user, password, now) {
+                AppPasswordStatus::Active => None,
+                AppPasswordStatus::Suspended => Some(own.suspended()),
+                AppPasswordStatus::Expired => Some(own.expired()),
+            },
+        }
+    });
+    shown.collect()
+}
+
+async fn create(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let field = |name| form.get(name).unwrap_or_default().to_owned();
+    // Text that is not a number is out of range, so that it is refused.
+    let lifetime = form
+        .get("days")
+        .filter(|days| !days.is_empty())
+        .map(|days| days.parse().map_or(Duration::MAX, |days: u32| DAY * days));
+    let client = field("app");
+    let question =
+        CreateAppPassword { session: person.session.clone(), client: client.clone(), name: field("name"), lifetime };
+    let created = person.apply(question).await.map_err(|error| match error.status {
+        400 => {
+            let text = &person.app.text;
+            let problem = text.say(&error.message);
+            // The prefix is the name of a field in the core, which the form does not show.
+            let problem = text.account.refused(problem.split_once(": ").map_or(&*problem, |(_, rest)| rest));
+            (StatusCode::BAD_REQUEST, person.page("open=app-password", Some(problem))).into_response()
+        }
+        _ => person.refuse(&error),
+    })?;
+    let view = person.app.handle.view();
+    let (app, username) = names(&view, &client, &person.session.user);
+    Ok(render(&CreatedPage { site: person.app.site(), app, username, password: &created.password }))
+}
+
+/// Needs no recent sign-in, because a user who has lost a device is in a hurry.
+async fn revoke(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let (app, user) = (&person.app, &person.session.user);
+    let question = RevokeAppPasswords { user: user.clone(), id: Some(form.get("revoke").unwrap_or_default().into()) };
+    match app.ask(Actor::User(user.clone()), question, Some(brief_wait())).await {
+        Ok((Ok(()), _)) => Ok(see_other(&app.site().at("/ui/account?done=app-password-revoked"))),
+        Ok((Err(_), _)) => Err(person.show_error(app.text.app_passwords.not_found())),
+        Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
+    }
+}

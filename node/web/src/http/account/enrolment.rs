@@ -1,0 +1,314 @@
+//! The pages on which a user sets up the second factor that a policy requires. The browser has no session yet, only an
+//! enrolment ticket, which no other page accepts.
+
+use std::net::SocketAddr;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::header::{HeaderMap, HeaderValue, SET_COOKIE};
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_core::login::webauthn::PublicKeyCredential;
+use symbolon_core::login::{
+    BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, ENROLMENT_TTL_MS, Enrol, EnrolmentProof, EnrolmentResult,
+    EnrolmentStatus, FirstFactor, LoginFault, OpenSession, PlainRecoveryCodes, ReadEnrolment, ReadEnrolmentLink,
+    ReissueSession, ResumeEnrolment, VerifySecondFactor,
+};
+use symbolon_core::oauth::Form;
+use symbolon_core::request::{Actor, Question};
+use zeroize::Zeroizing;
+
+use super::{AuthenticatorPage, AuthenticatorSecret, RecoveryCodesPage, with_cookies};
+use crate::http::ApiError;
+use crate::http::login::session::{SameOrigin, cookie_of, session_cookie};
+use crate::http::login::sign_in::{Cookies, SignInContext, SignInStep, TICKET_COOKIE};
+use crate::http::login::sign_in_pages::{MAX_BYTES, next_url, or_account};
+use crate::http::login::{link, shown_user};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{self, Json, PathParams, brief_wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::problem::unavailable_page;
+use crate::http::pages::response::{render, see_other};
+use crate::http::pages::{PageContext, Site};
+
+const PAGE: &str = "/ui/sign-in/enroll";
+/// The cookie with the enrolment ticket, followed by [`STAY_SIGNED_IN_SUFFIX`] if the user selected "Stay signed in".
+const COOKIE: &str = "symbolon_enrollment";
+const STAY_SIGNED_IN_SUFFIX: &str = ".stay";
+/// The cookie with the enrolment link that the browser opened. It is `Lax`, because links come from other sites.
+const LINK_COOKIE: &str = "symbolon_enrollment_link";
+const LINK_MAX_AGE_S: u64 = 3600;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/enroll/{value}", get(open_link))
+        .route(PAGE, get(show))
+        .route("/ui/sign-in/enroll/authenticator", post(begin_authenticator))
+        .route("/ui/sign-in/enroll/authenticator/confirm", post(confirm_authenticator))
+        .route("/ui/sign-in/enroll/passkey", post(begin_passkey))
+        .route("/ui/sign-in/enroll/passkey/answer", post(confirm_passkey))
+}
+
+#[derive(Template)]
+#[template(path = "enrolment.html")]
+struct EnrolmentPage<'a> {
+    site: Site,
+    user: &'a str,
+    request: &'a str,
+    needs_link: bool,
+}
+
+#[derive(Template)]
+#[template(path = "enrolment-link.html")]
+struct LinkPage<'a> {
+    site: Site,
+    user: &'a str,
+}
+
+/// A browser with a valid enrolment ticket.
+struct Enrollee<'a> {
+    app: &'a PageContext,
+    visitor: SignInContext<'a>,
+    proof: EnrolmentProof,
+    user: String,
+    needs_link: bool,
+}
+
+impl<'a> Enrollee<'a> {
+    async fn find(app: &'a PageContext, visitor: SignInContext<'a>) -> Result<Enrollee<'a>, ApiError> {
+        let cookie = visitor.own_cookie(COOKIE).unwrap_or_default();
+        let ticket = Zeroizing::new(cookie.trim_end_matches(STAY_SIGNED_IN_SUFFIX).to_owned());
+        let proof = EnrolmentProof { ticket, link: visitor.own_cookie(LINK_COOKIE) };
+        let EnrolmentStatus { user, needs_link } =
+            app.ask(visitor.actor(), ReadEnrolment(proof.clone()), None).await?.0?;
+        Ok(Enrollee {
+            app,
+            visitor: visitor.staying(cookie.ends_with(STAY_SIGNED_IN_SUFFIX)),
+            proof,
+            user,
+            needs_link,
+        })
+    }
+
+    /// Like [`Enrollee::find`], for a form that must have been shown to the same user.
+    async fn of_form(
+        app: &'a PageContext,
+        visitor: SignInContext<'a>,
+        form: &Form,
+    ) -> Result<Enrollee<'a>, Response> {
+        let enrollee = Enrollee::find(app, visitor).await.map_err(|error| refuse(app, request_of(form), &error))?;
+        shown_user::refusal(app, form.get(shown_user::FIELD), &enrollee.user).map_or(Ok(enrollee), Err)
+    }
+
+    /// Stores the factor and signs the user in. Returns their recovery codes, and the address at which they continue.
+    async fn enrol(
+        &self,
+        factor: FirstFactor,
+        request: &str,
+    ) -> Result<(PlainRecoveryCodes, String, Cookies), ApiError> {
+        let (app, actor) = (self.app, Actor::User(self.user.clone()));
+        let question = Enrol { proof: self.proof.clone(), user: self.user.clone(), factor };
+        let (answer, receipt) = app.ask(actor.clone(), question, Some(brief_wait())).await?;
+        let EnrolmentResult { session, codes } = answer.inspect_err(|fault| {
+            app.note_refusal(&actor, Enrol::NAME, self.user.clone(), &fault.to_string());
+        })?;
+        app.notify_user_logout(&self.user);
+        let logged_in = app.ask(actor, ReissueSession { session, receipt }, None).await?.0?;
+        let SignInStep::Complete(session, mut cookies) =
+            self.visitor.complete(logged_in, VerifySecondFactor::NAME).await?
+        else {
+            return Err(LoginFault::TooLate.into());
+        };
+        cookies.delete(app, &[(COOKIE, "Strict"), (LINK_COOKIE, "Lax")]);
+        Ok((codes, next_url(app, request, session).await, cookies))
+    }
+}
+
+fn request_of(form: &Form) -> &str {
+    or_account(form.get("request").unwrap_or_default())
+}
+
+async fn read_form(request: Request) -> Result<Form, ApiError> {
+    let body = read::body(request.into_body(), MAX_BYTES).await?;
+    Form::parse(&body).map_err(|error| ApiError::new(400, "invalid", error.description))
+}
+
+/// The response to a step that failed. Without a valid ticket, the user signs in again.
+fn refuse(app: &PageContext, request: &str, error: &ApiError) -> Response {
+    match error.status {
+        503 => unavailable_page(app, &error.message),
+        403 => see_other(&app.site().at(&format!("{PAGE}?{request}"))),
+        _ => see_other(&app.site().at(&format!("/ui/sign-in?{request}"))),
+    }
+}
+
+/// Redirects to the enrolment page with this ticket, and deletes the cookie that it came from.
+fn begin(app: &PageContext, query: &str, ticket: &str, stays: bool, deleted: HeaderValue) -> Response {
+    let value = Zeroizing::new(format!("{ticket}{}", if stays { STAY_SIGNED_IN_SUFFIX } else { "" }));
+    let mut response = see_other(&app.site().at(&format!("{PAGE}?{query}")));
+    let cookie = app.set_cookie(&app.cookie_name(COOKIE), &value, "Strict", ENROLMENT_TTL_MS / 1000);
+    response.headers_mut().append(SET_COOKIE, cookie);
+    response.headers_mut().append(SET_COOKIE, deleted);
+    response
+}
+
+/// Begins the enrolment if the first factor resulted in an enrolment ticket.
+pub(in crate::http) async fn after_first_factor(
+    app: &PageContext,
+    visitor: SignInContext<'_>,
+    query: &str,
+) -> Option<Response> {
+    let ticket = visitor.own_cookie(TICKET_COOKIE)?;
+    let deleted = app.set_cookie(&app.cookie_name(TICKET_COOKIE), "", "Strict", 0);
+    let is_enrolment = visitor.is_enrolment_ticket(&ticket).await;
+    is_enrolment.then(|| begin(app, query, &ticket, visitor.ticked_before(), deleted))
+}
+
+/// Begins the enrolment of a user who signed in shortly before a policy began to apply to them, such as its author.
+pub(in crate::http) async fn after_session(
+    app: &PageContext,
+    visitor: SignInContext<'_>,
+    query: &str,
+) -> Option<Response> {
+    let question = ResumeEnrolment(OpenSession { cookie: cookie_of(app, visitor.headers)? });
+    let ticket = app.ask(visitor.actor(), question, None).await.ok()?.0.ok()?;
+    Some(begin(app, query, &ticket.0, false, session_cookie(app, "", Some(0))))
+}
+
+/// Deletes the ticket of an unfinished enrolment, because another user may be about to sign in.
+pub(in crate::http) fn forget(app: &PageContext, visitor: SignInContext<'_>) -> Option<HeaderValue> {
+    visitor.own_cookie(COOKIE).map(|_| app.set_cookie(&app.cookie_name(COOKIE), "", "Strict", 0))
+}
+
+/// Keeps an enrolment link in a cookie until its user has signed in.
+async fn open_link(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    PathParams(value): PathParams,
+    headers: HeaderMap,
+) -> Response {
+    // Some mail programs include the punctuation that follows a URL.
+    let value = value.trim_matches(|char: char| !char.is_ascii_alphanumeric() && char != '-' && char != '_');
+    let question = ReadEnrolmentLink { link: Zeroizing::new(value.to_owned()) };
+    let actor = SignInContext::in_browser(&app, peer.ip(), &headers).actor();
+    let user = match app.ask(actor.clone(), question, None).await {
+        Ok((Ok(user), _)) => user,
+        Ok((Err(fault), _)) => return link::refuse(&app, actor, value, &fault).await,
+        Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
+    };
+    let mut response = render(&LinkPage { site: app.site(), user: &user });
+    response
+        .headers_mut()
+        .append(SET_COOKIE, app.set_cookie(&app.cookie_name(LINK_COOKIE), value, "Lax", LINK_MAX_AGE_S));
+    response
+}
+
+async fn show(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = query.unwrap_or_default();
+    let request = or_account(&query);
+    match Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await {
+        Ok(Enrollee { user, needs_link, .. }) => {
+            let status = if needs_link { StatusCode::FORBIDDEN } else { StatusCode::OK };
+            (status, render(&EnrolmentPage { site: app.site(), user: &user, request, needs_link })).into_response()
+        }
+        Err(error) => refuse(&app, request, &error),
+    }
+}
+
+async fn begin_authenticator(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read_form(request).await.map_err(IntoResponse::into_response)?;
+    let request = request_of(&form);
+    let app = app.for_request(request);
+    let Enrollee { visitor, proof, user, .. } =
+        Enrollee::of_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
+    let started = match app.ask(visitor.actor(), BeginAuthenticatorEnrolment(proof), None).await {
+        Ok((Ok(started), _)) => started,
+        Ok((Err(fault), _)) => return Err(refuse(&app, request, &fault.into())),
+        Err(unavailable) => return Err(unavailable_page(&app, &unavailable.to_string())),
+    };
+    let (site, user, hidden) = (app.site(), user.as_str(), started.hidden.as_str());
+    let start = Some(AuthenticatorSecret::of(&site, user, &started));
+    Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: true, problem: None }))
+}
+
+async fn confirm_authenticator(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read_form(request).await.map_err(IntoResponse::into_response)?;
+    let (request, hidden) = (request_of(&form), form.get("hidden").unwrap_or_default());
+    let app = app.for_request(request);
+    let enrollee = Enrollee::of_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
+    let code = form.get("code").unwrap_or_default().to_owned();
+    let factor = FirstFactor::Authenticator { hidden: Zeroizing::new(hidden.to_owned()), code };
+    match enrollee.enrol(factor, request).await {
+        Ok((codes, next, cookies)) => {
+            Ok(with_cookies(render(&RecoveryCodesPage { site: app.site(), codes, next }), cookies))
+        }
+        Err(error) if error.error == "bad_code" => {
+            let (site, user, problem) = (app.site(), enrollee.user.as_str(), Some(app.text.authenticator.wrong()));
+            let page = AuthenticatorPage { site, user, start: None, hidden, request, is_enrolment: true, problem };
+            Err((StatusCode::BAD_REQUEST, render(&page)).into_response())
+        }
+        Err(error) => Err(refuse(&app, request, &error)),
+    }
+}
+
+/// Options for `navigator.credentials.create()`.
+async fn begin_passkey(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let Enrollee { visitor, proof, user, .. } =
+        Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
+    shown_user::check_query(query.as_deref(), &user)?;
+    let options = app.ask(visitor.actor(), BeginPasskeyEnrolment(proof), None).await?.0?;
+    let mut response = axum::Json(options).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+/// A new passkey, and the request for which the user signs in.
+#[derive(Deserialize)]
+struct NewPasskey {
+    name: String,
+    credential: PublicKeyCredential,
+    #[serde(default)]
+    request: String,
+}
+
+async fn confirm_passkey(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    Json(NewPasskey { name, credential, request }): Json<NewPasskey>,
+) -> Result<Response, ApiError> {
+    let enrollee = Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
+    shown_user::check_query(query.as_deref(), &enrollee.user)?;
+    let (codes, next, cookies) = enrollee.enrol(FirstFactor::Passkey { name, answer: credential }, &request).await?;
+    let codes: Vec<&str> = codes.iter().map(|code| code.as_str()).collect();
+    let mut response = axum::Json(json!({ "next": next, "codes": codes })).into_response();
+    no_store(response.headers_mut());
+    Ok(with_cookies(response, cookies))
+}

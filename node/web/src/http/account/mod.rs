@@ -1,0 +1,683 @@
+//! The account page, where users manage their sessions, passkeys, password and second factor. Each section has a
+//! template in `templates/account/`. Changing the password or a factor, other than adding a passkey, ends all
+//! sessions and gives this browser a new one.
+
+pub(super) mod app_passwords;
+pub(super) mod enrolment;
+mod form;
+pub(super) mod notifications;
+pub(super) mod profile;
+pub(super) mod rate_limit;
+pub(super) mod sign_in_methods;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, State};
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::StatusCode;
+use hyper::header::HeaderMap;
+use qrcode::QrCode;
+use qrcode::render::svg;
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_core::admin::{
+    EndListedSession, EndSessions, {Conditional, Precondition},
+};
+use symbolon_core::config::Upstream;
+use symbolon_core::login::webauthn::PublicKeyCredential;
+use symbolon_core::login::{
+    AccountFault, AddPasskey, AuthenticatorSetup, BeginPasskeyRegistration, ChangePassword, ConfirmAuthenticator,
+    DisableSecondFactor, NewRecoveryCodes, PlainRecoveryCodes, ReissueSession, RemovePasskey, Session,
+    SetUpAuthenticator, UnlinkUpstream, totp,
+};
+use symbolon_core::oauth::{Form, RevokeConsent};
+use symbolon_core::request::{Actor, Question, Receipt};
+use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope, View};
+use symbolon_core::time::Wall;
+use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
+use symbolon_server_base::formats::date;
+use time::Month;
+use zeroize::Zeroizing;
+
+use self::app_passwords::AppPasswordSection;
+use self::form::AccountForm;
+use self::profile::ProfileSection;
+use super::pages::{PageContext, Site};
+use super::{ApiError, App};
+use crate::http::login::browsers::{self, SignInSource};
+use crate::http::login::consent::{describe_scope, scope_order};
+use crate::http::login::new_password;
+use crate::http::login::pending::ReturnTarget;
+use crate::http::login::session::{CallerSession, open, session_id};
+use crate::http::login::shown_user;
+use crate::http::login::sign_in::Cookies;
+use crate::http::login::sign_in_pages::{continue_to, finish_sign_out, first_step};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{Json, brief_wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::problem::unavailable_page;
+use crate::http::pages::response::{render, see_other};
+use crate::i18n::{SafeHtml, Texts};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/account", get(show))
+        .merge(profile::routes())
+        .merge(app_passwords::routes())
+        .route("/ui/account/sign-out", post(sign_out_everywhere))
+        .route("/ui/account/sessions/end", post(end_session))
+        .route("/ui/account/apps/remove", post(remove_app))
+        .route("/ui/account/password", post(change_password))
+        .route("/ui/account/authenticator", post(set_up_authenticator))
+        .route("/ui/account/authenticator/confirm", post(confirm_authenticator))
+        .route("/ui/account/recovery-codes", post(create_recovery_codes))
+        .route("/ui/account/second-step/stop", post(disable_second_factor))
+        .route("/ui/account/passkeys", post(passkey_options))
+        .route("/ui/account/passkeys/answer", post(add_passkey))
+        .route("/ui/account/passkeys/remove", post(remove_passkey))
+        .route("/ui/account/upstreams/remove", post(remove_account))
+        .merge(enrolment::routes())
+}
+
+#[derive(Template)]
+#[template(path = "account.html")]
+struct AccountPage<'a> {
+    site: Site,
+    /// The login name.
+    user: &'a str,
+    /// The display name, or the login name if there is none.
+    name: String,
+    email: Option<String>,
+    profile: ProfileSection<'a>,
+    /// Administrators get a link to the console.
+    is_admin: bool,
+    /// The confirmation of a change that was just made.
+    done: Option<SafeHtml<'a>>,
+    problem: Option<SafeHtml<'a>>,
+    /// The name of the page section whose form is open.
+    open: &'a str,
+    /// Whether the sign-in is recent, and had a second factor if the person has one. Only then may they change how they sign in.
+    may_change: bool,
+    since: SafeHtml<'a>,
+    until: SafeHtml<'a>,
+    sessions: Vec<SessionRow<'a>>,
+    apps: Vec<AuthorizedAppRow<'a>>,
+    app_passwords: AppPasswordSection<'a>,
+    passkeys: Vec<PasskeyRow<'a>>,
+    /// How many of the passkeys work at the issuer URL.
+    usable_passkeys: usize,
+    /// Whether passkeys are the user's only sign-in method.
+    is_passkey_only: bool,
+    password_changed: Option<SafeHtml<'a>>,
+    /// Whether the password is that of the organisation's directory, where people also change it.
+    has_directory_password: bool,
+    min_password_chars: usize,
+    has_app: bool,
+    /// Whether a policy requires two-factor authentication of the user.
+    is_required: bool,
+    /// The number of remaining recovery codes, or `None` without a second factor.
+    codes_left: Option<usize>,
+    /// Other providers at which people may sign in.
+    upstreams: Vec<&'a Upstream>,
+    /// The accounts at other providers with which this person signs in.
+    accounts: Vec<UpstreamAccountRow<'a>>,
+}
+
+/// An account at another provider.
+pub(super) struct UpstreamAccountRow<'a> {
+    pub(super) id: String,
+    pub(super) provider: String,
+    pub(super) name: String,
+    pub(super) added: SafeHtml<'a>,
+}
+
+/// A browser in which the person is signed in.
+pub(super) struct SessionRow<'a> {
+    pub(super) id: String,
+    pub(super) browser: SafeHtml<'a>,
+    pub(super) address: Option<String>,
+    pub(super) since: SafeHtml<'a>,
+    is_this: bool,
+}
+
+/// An app that has access to the account.
+pub(super) struct AuthorizedAppRow<'a> {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) since: SafeHtml<'a>,
+    pub(super) may: Vec<SafeHtml<'a>>,
+}
+
+struct PasskeyRow<'a> {
+    id: String,
+    name: String,
+    added: SafeHtml<'a>,
+    is_synced: bool,
+    is_usable: bool,
+}
+
+#[derive(Template)]
+#[template(path = "authenticator.html")]
+struct AuthenticatorPage<'a> {
+    site: Site,
+    /// The login name.
+    user: &'a str,
+    start: Option<AuthenticatorSecret>,
+    hidden: &'a str,
+    /// The authorization request of an app that requires a second factor, with which the person goes on afterwards. Empty if no app sent them.
+    request: &'a str,
+    /// Whether the user has an enrolment ticket instead of a session.
+    is_enrolment: bool,
+    problem: Option<SafeHtml<'a>>,
+}
+
+/// The secret of a new authenticator app, in three forms.
+struct AuthenticatorSecret {
+    picture: String,
+    secret: String,
+    /// The `otpauth:` address, for an app on the same device.
+    address: Zeroizing<String>,
+}
+
+impl AuthenticatorSecret {
+    fn of(site: &Site, user: &str, started: &AuthenticatorSetup) -> AuthenticatorSecret {
+        let address = match site.name == site.host {
+            true => started.address.clone(),
+            false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
+        };
+        let picture = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
+        let picture = picture.unwrap_or_default();
+        // An XML declaration is not allowed inside an HTML page.
+        let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
+        let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
+        AuthenticatorSecret { picture, secret: secret.join(" "), address }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "recovery-codes.html")]
+struct RecoveryCodesPage {
+    site: Site,
+    codes: PlainRecoveryCodes,
+    /// The URL at which the user continues.
+    next: String,
+}
+
+impl AccountPage<'_> {
+    fn opens(&self, part: &str) -> bool {
+        self.open == part
+    }
+}
+
+/// The signed-in user of an account page. A request without a session is redirected to the sign-in page, and returns
+/// afterwards.
+pub(super) struct AccountOwner {
+    pub(super) app: PageContext,
+    pub(super) session: Session,
+    /// The browser and the network address of the request.
+    place: SignInSource,
+}
+
+/// The answer to a request that cannot be served, such as a redirect to the sign-in page.
+type EarlyResponse = Response;
+
+impl AccountOwner {
+    pub(super) async fn find(
+        app: PageContext,
+        peer: SocketAddr,
+        headers: &HeaderMap,
+    ) -> Result<AccountOwner, EarlyResponse> {
+        let source = app.source_of(peer.ip(), headers);
+        match open(&app, headers, peer.ip().to_string()).await {
+            Ok(session) => Ok(AccountOwner { app, session, place: source }),
+            Err(none) if none.status == 401 => Err(sign_in_again(&app)),
+            Err(other) => Err(unavailable_page(&app, &other.message)),
+        }
+    }
+
+    /// Changes how the person signs in, and writes a refusal to the audit log.
+    async fn apply<Q, T>(&self, question: Q) -> Result<T, ApiError>
+    where
+        Q: Question<Answer = Result<T, AccountFault>>,
+    {
+        Ok(self.apply_if(Vec::new(), question).await?.0)
+    }
+
+    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, question: Q) -> Result<(T, Receipt), ApiError>
+    where
+        Q: Question<Answer = Result<T, AccountFault>>,
+    {
+        let actor = Actor::User(self.session.user.clone());
+        let (answer, receipt) = self
+            .app
+            .change_own_account(&self.session.user, Conditional(preconditions, question), Some(brief_wait()))
+            .await?;
+        let answer = answer?;
+        if let Err(fault) = &answer {
+            self.app.note_refusal(&actor, Q::NAME, self.session.user.clone(), &fault.to_string());
+        }
+        Ok((answer?, receipt))
+    }
+
+    /// Changes how the person signs in. That ends all their sessions, so this browser gets new cookies with the answer.
+    async fn change<Q, T>(&self, question: Q) -> Result<(T, Cookies), ApiError>
+    where
+        Q: Question<Answer = Result<T, AccountFault>>,
+    {
+        let (answer, receipt) = self.apply_if(Vec::new(), question).await?;
+        let actor = Actor::User(self.session.user.clone());
+        self.app.notify_user_logout(&self.session.user);
+        let next = self.app.ask(actor, ReissueSession { session: self.session.clone(), receipt }, None).await?.0?;
+        self.app.list_session(&next.session, self.place);
+        let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
+        let mut cookies = Cookies::of_session(&self.app, &next.cookie, left_s);
+        cookies.remember_browser(&self.app, &self.session.user).await?;
+        Ok((answer, cookies))
+    }
+
+    /// Makes a change, and shows the account again with what was done. A user who is on the way to an app returns to the
+    /// list of their sign-in methods instead, which leads on to the app.
+    async fn change_and_show<Q>(&self, question: Q, form: &Form, done: &str) -> Response
+    where
+        Q: Question<Answer = Result<(), AccountFault>>,
+    {
+        let next = match form.get("onward").and_then(ReturnTarget::parse) {
+            Some(onward) => sign_in_methods::redirect(&self.app, Some(onward)),
+            None => see_other(&format!("{}/ui/account?done={done}", self.app.site().root)),
+        };
+        match self.change(question).await {
+            Ok(((), cookie)) => with_cookies(next, cookie),
+            Err(error) => self.refuse(&error),
+        }
+    }
+
+    fn refuse(&self, error: &ApiError) -> Response {
+        match error.status {
+            403 => sign_in_again(&self.app),
+            503 => unavailable_page(&self.app, &error.message),
+            401 => self.show_error(self.app.text.account.too_late()),
+            status => {
+                let page = self.show_error(self.app.text.account.refused(&*self.app.text.say(&error.message)));
+                if status == 429 { (StatusCode::TOO_MANY_REQUESTS, page).into_response() } else { page }
+            }
+        }
+    }
+
+    fn show_error(&self, problem: SafeHtml<'_>) -> Response {
+        (StatusCode::BAD_REQUEST, self.page("", Some(problem))).into_response()
+    }
+
+    fn page(&self, query: &str, problem: Option<SafeHtml<'_>>) -> Response {
+        self.page_with(query, problem, ProfileSection::of(&self.app, &self.app.handle.view(), &self.session.user))
+    }
+
+    fn page_with(&self, query: &str, problem: Option<SafeHtml<'_>>, section: ProfileSection<'_>) -> Response {
+        let (view, now, text) = (self.app.handle.view(), self.app.now(), &*self.app.text);
+        let Session { user, authenticated, expires, .. } = &self.session;
+        let profile = view.user(user).map(|user| user.profile.clone()).unwrap_or_default();
+        let credential = view.credential(user);
+        let value = |name: &str| query.strip_prefix(name).and_then(|rest| rest.strip_prefix('='));
+        let shown = |key: &&Passkey| PasskeyRow {
+            id: URL_SAFE_NO_PAD.encode(&key.credential),
+            name: key.name.clone(),
+            added: date_element(text, key.added),
+            is_synced: key.is_synced,
+            is_usable: view.is_usable_passkey(key),
+        };
+        render(&AccountPage {
+            site: self.app.site(),
+            user,
+            name: profile.name.unwrap_or_else(|| view.user_name(user).to_owned()),
+            email: profile.email,
+            profile: section,
+            is_admin: view.is_admin(user),
+            done: value("done").and_then(|what| confirmation(&self.app, what)),
+            problem,
+            open: value("open").unwrap_or_default(),
+            may_change: self.session.may_change(&view, now),
+            since: time_element(text, *authenticated),
+            until: time_element(text, *expires),
+            sessions: self.sessions(&view, now),
+            apps: apps(text, &view, user, now),
+            app_passwords: AppPasswordSection::of(&self.app, &view, &self.session),
+            passkeys: view.passkeys(user).iter().map(shown).collect(),
+            usable_passkeys: view.usable_passkeys(user).len(),
+            is_passkey_only: view.is_passkey_only(user),
+            password_changed: credential.map(|credential| date_element(text, credential.changed)),
+            has_directory_password: credential.is_some_and(Credential::is_in_directory),
+            upstreams: view.upstreams().collect(),
+            accounts: accounts(text, &view, user),
+            min_password_chars: view.min_password_chars(),
+            has_app: view.authenticator(user).is_some(),
+            is_required: view.requires_two_factors(user),
+            // An imported authenticator app comes without recovery codes.
+            codes_left: view
+                .has_second_factor(user)
+                .then(|| view.recovery_codes(user).map_or(0, |codes| codes.len())),
+        })
+    }
+
+    /// The person's sessions. This browser's session comes first, even if the stored list lacks it.
+    fn sessions(&self, view: &View, now: Wall) -> Vec<SessionRow<'_>> {
+        let (text, own) = (&*self.app.text, &self.session);
+        let mut listed = view.sessions_of(&own.user, now);
+        if listed.iter().all(|session| session.sid != own.sid) {
+            listed.push(self.place.to_listed(own));
+        }
+        listed.sort_by_key(|session| session.sid != own.sid);
+        listed.iter().map(|session| session_row(text, session, own)).collect()
+    }
+}
+
+/// A session for a list that is shown to the owner of the session `own`.
+pub(super) fn session_row<'a>(text: &'a Texts, session: &ListedSession, own: &Session) -> SessionRow<'a> {
+    SessionRow {
+        id: session.id(),
+        browser: browsers::describe(text, session.browser),
+        address: session.address.map(|address| address.to_string()),
+        since: time_element(text, session.since),
+        is_this: session.sid == own.sid,
+    }
+}
+
+/// The accounts at other providers with which a person signs in.
+pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<UpstreamAccountRow<'a>> {
+    let provider = |issuer: &str| {
+        let known = view.upstreams().find(|upstream| upstream.account_issuer() == issuer);
+        known.map_or(issuer, Upstream::label).to_owned()
+    };
+    let shown = view.upstream_identities(user).into_iter().map(|(id, account)| UpstreamAccountRow {
+        id,
+        provider: provider(&account.issuer),
+        name: account.name.clone(),
+        added: date_element(text, account.added),
+    });
+    shown.collect()
+}
+
+/// The apps that have access to an account, each with its scopes in words.
+pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AuthorizedAppRow<'a>> {
+    let may = |scope: &String| {
+        let description = view.get::<Scope>(scope).map(|scope| scope.description.as_str()).unwrap_or_default();
+        describe_scope(text, scope, description).0
+    };
+    let shown = view.apps_of(user, now).into_iter().map(|app| {
+        let ListedApp { client, name, since, mut scopes, is_device, stays_connected, .. } = app;
+        scopes.extend(stays_connected.then(|| "offline_access".to_owned()));
+        let mut scopes: Vec<&String> = scopes.iter().collect();
+        scopes.sort_by_key(|name| scope_order(name));
+        let device = is_device.then(|| text.apps.device());
+        let may = device.into_iter().chain(scopes.into_iter().map(may)).collect();
+        AuthorizedAppRow { id: client, name, since: date_element(text, since), may }
+    });
+    shown.collect()
+}
+
+/// The confirmation for the parameter `done` in the address of the page.
+fn confirmation<'a>(app: &'a PageContext, what: &str) -> Option<SafeHtml<'a>> {
+    let text = &app.text;
+    Some(match what {
+        "password" => text.password.changed(),
+        "app" => and_signed_out(text, text.second_steps.app_is_on()),
+        "second-step" => and_signed_out(text, text.second_steps.is_off()),
+        "passkey" => text.passkeys.added(),
+        "session-ended" => text.sessions.ended(),
+        "app-removed" => text.apps.removed(),
+        "app-password-revoked" => text.app_passwords.revoked(),
+        "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
+        "account-removed" => and_signed_out(text, text.upstreams.removed()),
+        _ => return profile::confirmation(text, what),
+    })
+}
+
+/// The confirmation of a change that also ended the user's other sessions.
+fn and_signed_out(text: &Texts, done: SafeHtml<'_>) -> SafeHtml<'static> {
+    SafeHtml::join([done, text.account.sessions_ended()], " ")
+}
+
+fn sign_in_again(app: &PageContext) -> Response {
+    see_other(&format!("{}/ui/sign-in?to=/ui/account", app.site().root))
+}
+
+fn with_cookies(mut response: Response, cookies: Cookies) -> Response {
+    cookies.set(response.headers_mut());
+    response
+}
+
+/// A timestamp for a page. A script converts it to the reader's time zone.
+pub(super) fn time_element(text: &Texts, at: Wall) -> SafeHtml<'static> {
+    SafeHtml::time(at, &format_time(text, at))
+}
+
+/// The date of a timestamp, which is also shown in the reader's time zone.
+pub(super) fn date_element(text: &Texts, at: Wall) -> SafeHtml<'static> {
+    SafeHtml::date(at, &format_date(text, at))
+}
+
+/// Formats a timestamp, such as `6 Nov 2026, 08:49 UTC`.
+pub(super) fn format_time(text: &Texts, at: Wall) -> SafeHtml<'_> {
+    text.dates.moment(format_date(text, at), date::hour_and_minute(at))
+}
+
+/// Such as `6 Nov 2026`.
+pub(super) fn format_date(text: &Texts, at: Wall) -> SafeHtml<'_> {
+    let (date, text) = (date::utc(at), &text.dates);
+    let month = match date.month() {
+        Month::January => text.january(),
+        Month::February => text.february(),
+        Month::March => text.march(),
+        Month::April => text.april(),
+        Month::May => text.may(),
+        Month::June => text.june(),
+        Month::July => text.july(),
+        Month::August => text.august(),
+        Month::September => text.september(),
+        Month::October => text.october(),
+        Month::November => text.november(),
+        Month::December => text.december(),
+    };
+    text.day(date.day().to_string(), month, date.year().to_string())
+}
+
+async fn show(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, EarlyResponse> {
+    Ok(AccountOwner::find(app, peer, &headers).await?.page(&query.unwrap_or_default(), None))
+}
+
+async fn sign_out_everywhere(
+    AccountForm(AccountOwner { app, session, .. }, _): AccountForm,
+) -> Result<Response, EarlyResponse> {
+    let question = EndSessions { user: session.user.clone() };
+    match app.revoke_own_access(&session.user, question).await {
+        Ok((Ok(()), _)) => {
+            app.notify_user_logout(&session.user);
+            Ok(finish_sign_out(&app, Some(session), None).await)
+        }
+        Ok((Err(refusal), _)) => Err(ApiError::from(refusal).into_response()),
+        Err(unavailable) => Err(unavailable_page(&app, &unavailable.to_string())),
+    }
+}
+
+/// Signs another browser out. No recent sign-in is required, so that a user who has lost a device can act quickly.
+async fn end_session(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let (app, user) = (&owner.app, &owner.session.user);
+    let over = || owner.show_error(app.text.sessions.already_over());
+    let sid = session_id(form.get("end").unwrap_or_default()).ok_or_else(over)?;
+    let question = EndListedSession { user: user.clone(), sid };
+    match app.revoke_own_access(user, question).await {
+        Ok((Ok(()), _)) => {
+            app.notify_logout(sid);
+            Ok(see_other(&format!("{}/ui/account?done=session-ended", app.site().root)))
+        }
+        Ok((Err(_), _)) => Err(over()),
+        Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
+    }
+}
+
+/// Revokes an app's access to the account. No recent sign-in is required, because this grants nothing.
+async fn remove_app(
+    AccountForm(AccountOwner { app, session, .. }, form): AccountForm,
+) -> Result<Response, EarlyResponse> {
+    let question =
+        RevokeConsent { user: session.user.clone(), client: form.get("remove").unwrap_or_default().to_owned() };
+    match app.revoke_own_access(&session.user, question).await {
+        Ok(_) => Ok(see_other(&format!("{}/ui/account?done=app-removed", app.site().root))),
+        Err(unavailable) => Err(unavailable_page(&app, &unavailable.to_string())),
+    }
+}
+
+async fn change_password(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
+    let refused = || owner.show_error(new_password::refusal(&owner.app, &owner.session.user, &password));
+    if password.len() > MAX_PASSWORD_BYTES {
+        return Err(refused());
+    }
+    let question = ChangePassword { session: owner.session.clone(), password: password.clone() };
+    match owner.change(question).await {
+        Ok(((), cookie)) => {
+            Ok(with_cookies(see_other(&format!("{}/ui/account?done=password", owner.app.site().root)), cookie))
+        }
+        Err(error) if error.error == "invalid" => Err(refused()),
+        Err(error) => Err(owner.refuse(&error)),
+    }
+}
+
+/// Shows the secret for an authenticator app. Nothing is turned on before the person enters a code from it.
+async fn set_up_authenticator(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let request = form.get("request").unwrap_or_default();
+    let (app, session) = (&owner.app, owner.session.clone());
+    let answer = app.ask(Actor::User(session.user.clone()), SetUpAuthenticator { session }, None).await;
+    let started = match answer {
+        Ok((Ok(started), _)) => started,
+        Ok((Err(AccountFault::SignInAgain), _)) if !request.is_empty() => {
+            return Err(see_other(&first_step(app, request)));
+        }
+        Ok((Err(fault), _)) => return Err(owner.refuse(&fault.into())),
+        Err(unavailable) => return Err(unavailable_page(app, &unavailable.to_string())),
+    };
+    let (site, user) = (app.site(), &owner.session.user);
+    let start = Some(AuthenticatorSecret::of(&site, &site.names.user(user), &started));
+    let hidden = started.hidden.as_str();
+    Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: false, problem: None }))
+}
+
+async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let hidden = Zeroizing::new(form.get("hidden").unwrap_or_default().to_owned());
+    let code = form.get("code").unwrap_or_default().to_owned();
+    let question = ConfirmAuthenticator { session: owner.session.clone(), hidden: hidden.clone(), code };
+    let (site, request) = (owner.app.site(), form.get("request").unwrap_or_default());
+    let next = after_factor(&site, request);
+    match owner.change(question).await {
+        Ok((codes, cookie)) if codes.is_empty() && request.is_empty() => {
+            Ok(with_cookies(see_other(&format!("{next}?done=app")), cookie))
+        }
+        Ok((codes, cookie)) if codes.is_empty() => {
+            let text = &owner.app.text;
+            Ok(with_cookies(
+                continue_to(&owner.app, and_signed_out(text, text.second_steps.app_is_on()), next),
+                cookie,
+            ))
+        }
+        Ok((codes, cookie)) => Ok(with_cookies(render(&RecoveryCodesPage { site, codes, next }), cookie)),
+        Err(error) if error.error == "bad_code" => {
+            let problem = Some(owner.app.text.authenticator.wrong());
+            let page = AuthenticatorPage {
+                site,
+                user: &owner.session.user,
+                start: None,
+                hidden: &hidden,
+                request,
+                is_enrolment: false,
+                problem,
+            };
+            Ok((StatusCode::BAD_REQUEST, render(&page)).into_response())
+        }
+        Err(error) => Err(owner.refuse(&error)),
+    }
+}
+
+/// The address at which people go on after they set up a second factor: the request of the app that requires one, or else the account page.
+fn after_factor(site: &Site, request: &str) -> String {
+    match request {
+        "" => site.at("/ui/account"),
+        request => site.at(&format!("/authorize?{request}")),
+    }
+}
+
+/// Generates recovery codes. The first set enables two-factor authentication; a user without an authenticator app
+/// then uses a passkey as the second factor.
+async fn create_recovery_codes(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let request = form.get("request").unwrap_or_default();
+    let question = NewRecoveryCodes { session: owner.session.clone() };
+    let (codes, cookie) = owner.change(question).await.map_err(|error| match error.status {
+        403 if !request.is_empty() => see_other(&first_step(&owner.app, request)),
+        _ => owner.refuse(&error),
+    })?;
+    let site = owner.app.site();
+    let next = after_factor(&site, request);
+    Ok(with_cookies(render(&RecoveryCodesPage { site, codes, next }), cookie))
+}
+
+async fn disable_second_factor(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let question = DisableSecondFactor { session: owner.session.clone() };
+    Ok(owner.change_and_show(question, &form, "second-step").await)
+}
+
+/// Options for `navigator.credentials.create()`.
+async fn passkey_options(
+    State(app): State<Arc<App>>,
+    CallerSession(session): CallerSession,
+    RawQuery(query): RawQuery,
+) -> Result<Response, ApiError> {
+    shown_user::check_query(query.as_deref(), &session.user)?;
+    let options = app.ask(Actor::User(session.user.clone()), BeginPasskeyRegistration { session }, None).await?.0?;
+    let mut response = axum::Json(options).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+/// A passkey that a browser made, and what its owner calls it.
+#[derive(Deserialize)]
+pub(super) struct PasskeyRegistration {
+    pub(super) name: String,
+    pub(super) credential: PublicKeyCredential,
+}
+
+async fn add_passkey(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    CallerSession(session): CallerSession,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    Json(PasskeyRegistration { name, credential }): Json<PasskeyRegistration>,
+) -> Result<Response, ApiError> {
+    shown_user::check_query(query.as_deref(), &session.user)?;
+    let owner = AccountOwner { place: app.source_of(peer.ip(), &headers), app, session };
+    let question = AddPasskey { session: owner.session.clone(), name, answer: credential };
+    owner.apply(question).await?;
+    let next = format!("{}/ui/account?done=passkey", owner.app.site().root);
+    let mut response = axum::Json(json!({ "next": next })).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+async fn remove_passkey(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let credential = URL_SAFE_NO_PAD.decode(form.get("remove").unwrap_or_default()).unwrap_or_default();
+    let question = RemovePasskey { session: owner.session.clone(), credential };
+    Ok(owner.change_and_show(question, &form, "passkey-removed").await)
+}
+
+/// Removes an account at another provider from the ways in which the person signs in.
+async fn remove_account(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let account = form.get("remove").unwrap_or_default().to_owned();
+    let question = UnlinkUpstream { session: owner.session.clone(), account };
+    Ok(owner.change_and_show(question, &form, "account-removed").await)
+}

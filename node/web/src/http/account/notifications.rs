@@ -1,0 +1,30 @@
+//! Emails users about changes to their password and factors. The core decides who is notified.
+
+use symbolon_core::login::CredentialNotice;
+use symbolon_server_base::formats::mail_message::is_email_address;
+
+use crate::http::Responder;
+use crate::http::pages::mails::{MailKind, Recipient};
+
+/// The most notifications that one user receives in a burst, so that no user can fill the mail queue.
+pub(in crate::http) const BURST: u64 = 10;
+/// The time until one more is allowed.
+const REFILL_MS: u64 = 5 * 60 * 1000;
+
+impl Responder {
+    /// Sends the notifications for as long as the node runs.
+    pub async fn keep_notifying_users(self) {
+        let app = self.app;
+        while let Some(CredentialNotice { user, address, events }) = app.handle.next_notice().await {
+            if !app.mailer.is_there() || !is_email_address(&address) {
+                continue;
+            }
+            if !app.notifications.allows(user.clone(), REFILL_MS, app.clock.now().tick) {
+                tracing::warn!(user, "security notification not sent: the user has received too many");
+                continue;
+            }
+            let mail = app.compose(Recipient { user, email: address }, "", &MailKind::CredentialsChanged(&events));
+            app.mailer.notify(mail).await;
+        }
+    }
+}

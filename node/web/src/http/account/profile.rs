@@ -1,0 +1,249 @@
+//! The profile section of the account page, where users edit their display name and change their email address, and
+//! the page on which a link confirms a new address.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::admin::EditTarget;
+use symbolon_core::login::{
+    CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
+    RequestEmailChange, SetDisplayName,
+};
+use symbolon_core::request::{Actor, Question};
+use symbolon_core::state::{ProfileSource, View};
+use symbolon_server_base::formats::mail_message::is_email_address;
+use symbolon_server_base::mail::mask_address;
+use zeroize::Zeroizing;
+
+use super::form::AccountForm;
+use super::{AccountOwner, EarlyResponse, time_element};
+use crate::http::ApiError;
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::login::session::SameOrigin;
+use crate::http::middleware::read::{self, FormFields, PathParams, brief_wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::mails::{MailKind, Recipient};
+use crate::http::pages::problem::{message_page, unavailable_page};
+use crate::http::pages::response::{render, see_other};
+use crate::http::pages::{PageContext, Site};
+use crate::i18n::{SafeHtml, Texts};
+
+/// The most confirmation links that one user can request in a burst.
+pub(in crate::http) const CONFIRMATIONS_BURST: u64 = 5;
+/// The time until one more link is allowed. It is multiplied by the number of nodes, since each counts separately.
+const CONFIRMATION_REFILL_MS: u64 = 20 * 60 * 1000;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/account/name", post(set_name))
+        .route("/ui/account/email", post(request_change))
+        .route("/ui/account/email/cancel", post(cancel_change))
+        .route("/ui/confirm-email/{link}", get(show_link))
+        .route("/ui/confirm-email", post(confirm))
+}
+
+/// The values of `templates/account/profile.html`.
+pub(super) struct ProfileSection<'a> {
+    pub(super) display_name: String,
+    pub(super) basis: FormBaseline,
+    pub(super) is_verified: bool,
+    /// Explains which source manages the profile, if the user cannot edit it.
+    pub(super) managed: Option<SafeHtml<'a>>,
+    pub(super) has_mail: bool,
+    pub(super) allows_name_change: bool,
+    pub(super) allows_email_change: bool,
+    /// The label of the email form; `None` if the user can neither change nor verify an address.
+    pub(super) email_action: Option<SafeHtml<'a>>,
+    /// Describes the address that awaits confirmation.
+    pub(super) pending: Option<SafeHtml<'a>>,
+}
+
+impl<'a> ProfileSection<'a> {
+    pub(super) fn of(app: &'a PageContext, view: &View, user: &str) -> ProfileSection<'a> {
+        let (text, profile) = (&app.text.own_profile, view.user(user).map(|user| user.profile));
+        let pending = view.pending_email(user, app.now());
+        let is_verified = profile.is_some_and(|profile| profile.verified_address().is_some());
+        let has_address = profile.is_some_and(|profile| profile.email.is_some());
+        let email_action = match view.allows_email_change() {
+            true if !has_address => Some(text.add_email()),
+            true if is_verified => Some(text.change_email()),
+            true => Some(text.verify_email()),
+            false => (has_address && !is_verified).then(|| text.verify_only()),
+        };
+        ProfileSection {
+            display_name: profile.and_then(|profile| profile.name.clone()).unwrap_or_default(),
+            basis: name_snapshot(view, user).unwrap_or_default().basis(),
+            is_verified,
+            allows_name_change: view.allows_name_change(),
+            allows_email_change: view.allows_email_change(),
+            email_action: email_action.filter(|_| app.mailer.is_there()),
+            managed: view.profile_source(user).map(|source| match source {
+                ProfileSource::Directory => text.in_directory(),
+                ProfileSource::Provider(provider) => text.at_provider(provider.label()),
+            }),
+            has_mail: app.mailer.is_there(),
+            pending: pending.map(|change| text.pending(&change.address, time_element(&app.text, change.expires))),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "confirm-email.html")]
+struct ConfirmPage<'a> {
+    site: Site,
+    link: &'a str,
+    change: &'a EmailLink,
+}
+
+#[derive(Template)]
+#[template(path = "email-confirmed.html")]
+struct ConfirmedPage<'a> {
+    site: Site,
+    change: &'a EmailLink,
+}
+
+/// The confirmation for the parameter `done` of the account page.
+pub(super) fn confirmation<'a>(text: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
+    match what {
+        "name" => Some(text.own_profile.name_saved()),
+        "email-sent" => Some(text.own_profile.sent()),
+        "email-cancelled" => Some(text.own_profile.cancelled()),
+        _ => None,
+    }
+}
+
+impl AccountOwner {
+    fn show_done(&self, done: &str) -> Response {
+        see_other(&format!("{}/ui/account?done={done}", self.app.site().root))
+    }
+
+    /// Shows the account page with a problem, and with this form open.
+    fn reopen(&self, status: StatusCode, form: &str, problem: SafeHtml<'_>) -> Response {
+        (status, self.page(&format!("open={form}"), Some(problem))).into_response()
+    }
+
+    fn refuse_field(&self, form: &str, error: &ApiError) -> Response {
+        let Some(reason) = error.message.strip_prefix(&format!("{form}: ")) else { return self.refuse(error) };
+        let text = &self.app.text;
+        self.reopen(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.say(reason)))
+    }
+}
+
+fn name_snapshot(view: &View, user: &str) -> Option<Snapshot> {
+    Some(Snapshot::default().text("name", view.user(user)?.profile.name.as_deref().unwrap_or_default()))
+}
+
+async fn set_name(AccountForm(person, sent): AccountForm) -> Response {
+    let (mut form, user) = (FormFields::default(), &person.session.user);
+    for name in ["name", edit_form::FIELD] {
+        form.set(name, sent.get(name));
+    }
+    let (object, save) = (EditTarget::User(user.clone()), |edit| save_name(&person, edit));
+    edit_form::submit(&person.app, &form, object, |view| name_snapshot(view, user), save).await
+}
+
+async fn save_name(person: &AccountOwner, edit: Arc<Edit>) -> Response {
+    let display_name = edit.form.get("name").unwrap_or_default().to_owned();
+    let question = SetDisplayName { session: person.session.clone(), name: display_name.clone() };
+    match edit.commit(|precondition| person.apply_if(vec![precondition], question)).await {
+        Ok(_) => person.show_done("name"),
+        Err(error) if error.status == 409 => {
+            let stored = ProfileSection::of(&person.app, &edit.view, &person.session.user);
+            let section = ProfileSection { display_name, basis: edit.basis.clone(), ..stored };
+            (StatusCode::CONFLICT, person.page_with("open=name", None, section)).into_response()
+        }
+        Err(error) => person.refuse_field("name", &error),
+    }
+}
+
+async fn request_change(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let (app, user, text) = (&person.app, &person.session.user, &person.app.text.own_profile);
+    let address = form.get("email").unwrap_or_default().trim().to_owned();
+    // Without a fresh sign-in, the core refuses the request whatever else is wrong with it.
+    if person.session.may_change(&app.handle.view(), app.now()) {
+        if !app.mailer.is_there() {
+            return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.no_mail()));
+        }
+        if !is_email_address(&address) {
+            return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.wrong_address()));
+        }
+    }
+    let refill_ms = CONFIRMATION_REFILL_MS * app.nodes();
+    if !app.email_confirmations.allows(user.clone(), refill_ms, app.clock.now().tick) {
+        let why = "too many email confirmation links were requested for this user";
+        app.note_refusal(&Actor::User(user.clone()), RequestEmailChange::NAME, user.clone(), why);
+        return Err(person.reopen(StatusCode::TOO_MANY_REQUESTS, "email", text.too_many()));
+    }
+    let requested = person.apply(RequestEmailChange { session: person.session.clone(), address }).await;
+    let EmailConfirmation { address, link } = requested.map_err(|error| {
+        app.email_confirmations.refund(user, refill_ms);
+        person.refuse_field("email", &error)
+    })?;
+    let recipient = Recipient { user: user.clone(), email: address };
+    let mail = app.compose(recipient, &app.accepted, &MailKind::ConfirmEmail((&link).into()));
+    if app.mailer.submit(mail).await.is_err() {
+        // The page must not show an address as pending whose link will never arrive.
+        drop(person.apply(CancelEmailChange { session: person.session.clone() }).await);
+        return Err(person.reopen(StatusCode::BAD_GATEWAY, "email", text.not_sent()));
+    }
+    Ok(person.show_done("email-sent"))
+}
+
+async fn cancel_change(AccountForm(person, _): AccountForm) -> Result<Response, EarlyResponse> {
+    let cancelled = person.apply(CancelEmailChange { session: person.session.clone() }).await;
+    cancelled.map(|()| person.show_done("email-cancelled")).map_err(|error| person.refuse(&error))
+}
+
+fn refuse_link(app: &PageContext, fault: EmailLinkFault) -> Response {
+    let (site, text) = (app.site(), &app.text.confirm_email);
+    let account = site.at("/ui/account");
+    match fault {
+        EmailLinkFault::Invalid => message_page(site, StatusCode::GONE, (text.invalid(), text.invalid_lead(account))),
+        EmailLinkFault::Taken => message_page(site, StatusCode::CONFLICT, (text.taken(), text.taken_lead(account))),
+        EmailLinkFault::NotReady => unavailable_page(app, &fault.to_string()),
+    }
+}
+
+async fn read_link(app: &PageContext, actor: Actor, link: &str) -> Result<EmailLink, EarlyResponse> {
+    let answer = app.ask(actor, ReadEmailLink { link: link.to_owned().into() }, None).await;
+    let (read, _) = answer.map_err(|unavailable| unavailable_page(app, &unavailable.to_string()))?;
+    read.map_err(|fault| refuse_link(app, fault))
+}
+
+/// Only shows the change, because mail scanners open links.
+async fn show_link(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    PathParams(link): PathParams,
+) -> Result<Response, EarlyResponse> {
+    let change = read_link(&app, Actor::Anonymous(peer.ip().to_string()), &link).await?;
+    Ok(render(&ConfirmPage { site: app.site(), link: &link, change: &change }))
+}
+
+async fn confirm(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    request: Request,
+) -> Result<Response, EarlyResponse> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let link = Zeroizing::new(form.get("link").unwrap_or_default().to_owned());
+    let actor = Actor::Anonymous(peer.ip().to_string());
+    let user = read_link(&app, actor.clone(), &link).await?.user;
+    let answer = app.ask(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(brief_wait())).await;
+    let (confirmed, _) = answer.map_err(|unavailable| unavailable_page(&app, &unavailable.to_string()))?;
+    let change = confirmed.map_err(|fault| {
+        app.note_refusal(&actor, ConfirmEmailChange::NAME, user.clone(), &fault.to_string());
+        refuse_link(&app, fault)
+    })?;
+    if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_there() && is_email_address(email)) {
+        // An unverified address may belong to a stranger.
+        let address = if change.was_verified { change.address.clone() } else { mask_address(&change.address) };
+        app.mailer.post(app.compose(Recipient { user, email }, &app.accepted, &MailKind::EmailChanged(&address)));
+    }
+    Ok(render(&ConfirmedPage { site: app.site(), change: &change }))
+}

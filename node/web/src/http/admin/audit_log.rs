@@ -1,0 +1,268 @@
+//! The audit log's admin route, and the recording of events that change no state: sign-ins and rejected requests.
+
+use std::net::IpAddr;
+use std::sync::{Mutex, PoisonError};
+
+use serde_json::{Value, json};
+use symbolon_api::audit::AuditLog;
+use symbolon_core::admin::API_TOKEN_PREFIX;
+use symbolon_core::login::{Session, audit_client_id};
+use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
+use symbolon_core::request::{Actor, Question, Receipt, Unavailable};
+use symbolon_core::time::Tick;
+use symbolon_core::wire::audit::{AuditEntry, shorten};
+use symbolon_server_base::ports::{AuditSearch, SUPPRESSED_REFUSALS};
+use symbolon_server_base::runtime::task;
+
+use super::audit;
+use super::routing::{Need, Routes};
+use crate::http::App;
+use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::openapi::integer_in;
+use crate::i18n::{Messages, message_record};
+
+/// The rate limit for audit entries about rejections: the burst size, and the refill time per entry in milliseconds.
+const REFUSAL_RATE: (u64, u64) = (100, 100);
+/// The burst and refill time for lines about refused authorization requests. These also go to the log: 30 MB a day at
+/// most.
+const REQUEST_RATE: (u64, u64) = (50, 1000);
+/// A client whose ID tokens lack groups gets a line in the log no more often than this.
+const HOUR_MS: u64 = 3_600_000;
+/// The maximum number of entries in one response.
+pub(in crate::http) const MAX_LINES: usize = 1000;
+
+/// The key in an entry's `details` for the message ID and arguments of its refusal.
+pub(in crate::http) const MESSAGE_DETAIL: &str = "message";
+
+/// The error codes of OAuth and its extensions. In the audit trail, a code precedes its description.
+const OAUTH_ERROR_CODES: [&str; 21] = [
+    "access_denied",
+    "expired_token",
+    "invalid_authorization_details",
+    "invalid_client",
+    "invalid_client_metadata",
+    "invalid_dpop_proof",
+    "invalid_grant",
+    "invalid_redirect_uri",
+    "invalid_request",
+    "invalid_request_object",
+    "invalid_scope",
+    "invalid_session",
+    "invalid_target",
+    "invalid_token",
+    "request_uri_not_supported",
+    "slow_down",
+    "temporarily_unavailable",
+    "unauthorized_client",
+    "unsupported_grant_type",
+    "unsupported_response_type",
+    "use_dpop_nonce",
+];
+
+/// Splits the reason for a refusal into its OAuth error code, which may be empty, and its description.
+pub(in crate::http) fn split_error_code(refused: &str) -> (&str, &str) {
+    refused
+        .split_once(": ")
+        .filter(|(code, why)| OAUTH_ERROR_CODES.contains(code) && !why.is_empty())
+        .unwrap_or(("", refused))
+}
+
+/// The reason for a refusal as this version words it. An older version may have recorded it.
+pub(in crate::http) fn in_current_wording(refused: &str) -> String {
+    let (_, why) = split_error_code(refused);
+    format!("{}{}", &refused[..refused.len() - why.len()], Messages::default().say(why))
+}
+
+pub(super) fn routes() -> Routes {
+    let integer = || integer_in(i64::MIN, i64::MAX as u64);
+    Routes::new().at("/api/admin/audit").get(audit::list, Need::VIEW, move |op| {
+        op.summary("Returns the audit log of this node, another node or all nodes, newest entry first.")
+            .query(&[
+                ("before?", "Returns only entries before the one with this ID.", integer()),
+                ("since?", "Returns only entries since this Unix time, in seconds.", integer()),
+                ("until?", "Returns only entries before this Unix time, in seconds.", integer()),
+                ("cursor?", "The position at which a page begins, from the previous page's `next` URL.", json!("")),
+                ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
+                (
+                    "subject?",
+                    "Returns only entries about this user, group or app, or whose subject contains this text.",
+                    json!(""),
+                ),
+                ("user?", "Returns only entries by or about the user with this name or `sub`.", json!("")),
+                ("failures?", "Set to `true` to return only rejected requests.", json!(true)),
+                (
+                    "limit?",
+                    "Maximum number of entries. The default is 100 and the limit is 1000.",
+                    integer_in(0, u64::MAX),
+                ),
+                ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
+            ])
+            .errors(&[404])
+            .returns::<AuditLog>(200)
+    })
+}
+
+/// Limits the audit and log lines that any caller can cause.
+pub(in crate::http) struct RefusalLimits {
+    answers: Bucket,
+    requests: Bucket,
+    /// Clients whose ID tokens lack groups.
+    lack_groups: Limiter<String>,
+}
+
+/// A token bucket that limits one kind of entry.
+#[derive(Default)]
+struct Bucket {
+    /// The burst size, and the refill time per entry in milliseconds.
+    size: (u64, u64),
+    /// When the bucket would be full again, and how many lines were left out since the last one.
+    state: Mutex<(u64, u64)>,
+}
+
+impl RefusalLimits {
+    pub(in crate::http) fn new(key: LimitKey) -> RefusalLimits {
+        let [answers, requests] = [REFUSAL_RATE, REQUEST_RATE].map(|size| Bucket { size, ..Bucket::default() });
+        RefusalLimits { answers, requests, lack_groups: Limiter::new(1, key) }
+    }
+}
+
+impl Bucket {
+    /// Admits a line if the limit allows, and returns how many lines were dropped since the last one.
+    fn admit(&self, now: Tick) -> Option<u64> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (burst, refill_ms) = self.size;
+        let next = state.0.max(now.0) + refill_ms;
+        if next > now.0 + burst * refill_ms {
+            state.1 += 1;
+            return None;
+        }
+        state.0 = next;
+        Some(std::mem::take(&mut state.1))
+    }
+}
+
+impl App {
+    /// Writes an audit entry for an action that changes no state.
+    pub(in crate::http) fn note(&self, actor: &Actor, action: &'static str, subject: String) {
+        self.note_entry(actor, AuditEntry { action: action.into(), subject, ..AuditEntry::default() });
+    }
+
+    /// Adds the actor, the client's address and the users to a local entry, and writes it.
+    fn note_entry(&self, actor: &Actor, mut entry: AuditEntry) {
+        (entry.actor, entry.subject) = (actor.to_string(), shorten(entry.subject));
+        entry.address = actor.address().map(str::to_owned).or_else(|| Some(task::client_address()?.to_string()));
+        entry.identify_users(&self.handle.view(), actor.user());
+        self.handle.note(&entry, self.now());
+    }
+
+    /// Writes an audit entry for a sign-in.
+    pub(in crate::http) fn note_sign_in(&self, actor: &Actor, method: &'static str, session: &Session) {
+        let subject = session.user.clone();
+        let session = Some(format!("{:032x}", u128::from_be_bytes(session.sid)));
+        self.note_entry(actor, AuditEntry { action: method.into(), subject, session, ..AuditEntry::default() });
+    }
+
+    /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
+    pub(in crate::http) fn warn_groups_omitted(&self, client: &str) {
+        if self.refusals.lack_groups.allows(client.to_owned(), HOUR_MS, self.clock.now().tick) {
+            let advice = "list the groups that the app needs in its token_groups setting";
+            tracing::warn!(
+                client,
+                advice,
+                "the user has too many groups for a token; they are available from the userinfo endpoint"
+            );
+        }
+    }
+
+    /// Writes an audit entry for a rejected request, subject to the rate limit.
+    pub(in crate::http) fn note_refusal(&self, actor: &Actor, action: &'static str, subject: String, why: &str) {
+        if let Some(left_out) = self.refusals.answers.admit(self.clock.now().tick) {
+            self.write_refusal(left_out, actor, action, subject, why);
+        }
+    }
+
+    fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, mut subject: String, why: &str) {
+        // The subject is often the request's path, in which a caller may have put a whole API token instead of its ID.
+        if let Some(start) = subject.find(API_TOKEN_PREFIX) {
+            subject.truncate(start + API_TOKEN_PREFIX.len());
+        }
+        if left_out > 0 {
+            let line = AuditEntry {
+                action: SUPPRESSED_REFUSALS.into(),
+                subject: format!("{left_out} more"),
+                ..AuditEntry::default()
+            };
+            self.handle.note(&line, self.now());
+        }
+        let why = shorten(why.to_owned());
+        let (message, refused) = (message_record(split_error_code(&why).1), Some(why));
+        let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
+        self.note_entry(
+            actor,
+            AuditEntry { action: action.into(), subject, refused, details, ..AuditEntry::default() },
+        );
+    }
+
+    /// Records in the log and the audit log that the post-logout redirect URI of this logout request was rejected, if it was.
+    pub(in crate::http) async fn note_rejected_logout_redirect(&self, address: IpAddr, query: &str) {
+        let (actor, question) =
+            (Actor::Anonymous(address.to_string()), CheckLogoutRedirect { query: query.to_owned() });
+        if let Ok((Some(RejectedRedirect { client, why }), _)) = self.ask(actor.clone(), question, None).await
+            && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
+        {
+            let client = audit_client_id(&self.handle.view(), &client);
+            tracing::warn!(client, why, left_out, "rejected a post-logout redirect URI");
+            self.write_refusal(left_out, &actor, CheckLogoutRedirect::NAME, client, &why);
+        }
+    }
+
+    /// Logs and audits a SAML request that was rejected through the app's fault.
+    pub(in crate::http) fn note_rejected_request(&self, actor: &Actor, client: &str, why: String) {
+        if let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick) {
+            let client = audit_client_id(&self.handle.view(), client);
+            tracing::warn!(client, why, left_out, "rejected a SAML request");
+            self.write_refusal(left_out, actor, Authorize::NAME, client, &why);
+        }
+    }
+
+    /// Handles an authorization request. A rejection is also logged, because apps rarely show users the reason.
+    pub(in crate::http) async fn authorize(
+        &self,
+        address: IpAddr,
+        question: Authorize,
+    ) -> Result<(Authorization, Receipt), Unavailable> {
+        let (actor, client) = (Actor::Anonymous(address.to_string()), question.subject());
+        let answered = self.ask(actor.clone(), question, None).await?;
+        if let Authorization::Barred(denial) = &answered.0 {
+            let user = Actor::User(denial.user.clone());
+            self.note_refusal(&user, Authorize::NAME, denial.app.id.clone(), denial.why.name());
+        }
+        if let Some(why) = answered.0.refusal()
+            && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
+        {
+            let (sent, client) = (&client, audit_client_id(&self.handle.view(), &client));
+            let why = match why.split_once(": ").filter(|_| client != *sent) {
+                // The details of this refusal repeat the unknown ID.
+                Some((problem, _)) => format!("{problem}: {client:?}"),
+                None => why,
+            };
+            tracing::warn!(client, why, left_out, "rejected an authorization request");
+            self.write_refusal(left_out, &actor, Authorize::NAME, client, &why);
+        }
+        Ok(answered)
+    }
+}
+
+impl App {
+    /// Reads this node's audit entries, newest first.
+    pub(in crate::http) async fn audit_entries(&self, query: AuditSearch) -> Result<Vec<Value>, String> {
+        self.handle.flush_audit_log().await;
+        let lines = self.read_audit_log(move |storage| storage.past(&query)).await?;
+        let rendered = |(id, at_ms, line): (i64, i64, Vec<u8>)| {
+            let mut line = serde_json::from_slice(&line).unwrap_or(Value::Null);
+            (line["id"], line["at_ms"]) = (json!(id), json!(at_ms));
+            line
+        };
+        Ok(lines.into_iter().map(rendered).collect())
+    }
+}

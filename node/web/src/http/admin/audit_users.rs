@@ -1,0 +1,73 @@
+//! Resolves a typed name to the names under which the audit log records that user.
+
+use std::collections::BTreeSet;
+
+use symbolon_core::state::Sub;
+use symbolon_core::state::name::normalize_name;
+use symbolon_server_base::ports::{AuditSearch, SearchableEntry};
+
+use super::cluster_audit::AuditRequest;
+use crate::http::App;
+
+/// The most entries that are read to find the former owners of a name or an address.
+const MAX_RENAMES: usize = 100;
+
+impl AuditRequest {
+    /// Extends the subject and the actor to the users whom they name, and restricts the search to `user`.
+    pub(in crate::http) async fn with_users(mut self, app: &App, user: Option<&str>) -> AuditRequest {
+        for typed in [self.subject.clone(), self.also.clone()].into_iter().flatten() {
+            self.subject_users.extend(recorded_names(app, &typed, &mut self.accounts).await);
+        }
+        if let Some(actor) = self.actor.as_deref().filter(|actor| *actor != "operator") {
+            self.actor_users =
+                recorded_names(app, actor.strip_prefix("user ").unwrap_or(actor), &mut self.accounts).await;
+        }
+        if let Some(user) = user {
+            self.users = recorded_names(app, user, &mut self.accounts).await;
+        }
+        self
+    }
+}
+
+/// The typed text, and the original name of each user who has had it. Another account may have reused an original name,
+/// so this also adds to [`AuditSearch::accounts`].
+async fn recorded_names(app: &App, typed: &str, accounts: &mut Vec<(String, String)>) -> Vec<String> {
+    let alias = normalize_name(typed);
+    // The names that match every account, and those that match one.
+    let (mut names, mut owners) = (BTreeSet::from([typed.to_owned()]), BTreeSet::new());
+    let key = app.handle.view().find_user(typed).map_or_else(|| alias.clone(), |key| key.to_string());
+    match app.handle.view().get::<Sub>(&key).filter(|_| normalize_name(&key) != alias) {
+        Some(sub) => owners.insert((key, sub.to_string())),
+        None => names.insert(key),
+    };
+    let mut unidentified = Vec::new();
+    // The aliases and the profile of a deleted user remain only in the log.
+    for json in read(app, AuditSearch { alias: Some(alias.clone()), ..AuditSearch::default() }).await {
+        let line = SearchableEntry::parse(&json);
+        for (key, _) in line.renames().filter(|(_, name)| *name == alias) {
+            let subs = line.subs_of(key);
+            // A peer's receipt has no identifiers, but the entry for the same rename may have them.
+            owners.extend(subs.iter().map(|sub| (key.to_owned(), (*sub).to_owned())));
+            unidentified.extend(subs.is_empty().then(|| key.to_owned()));
+        }
+    }
+    if typed.contains(['@', ' ']) {
+        for json in
+            read(app, AuditSearch { subject: Some(typed.to_owned()), also: Some(alias), ..AuditSearch::default() })
+                .await
+        {
+            let line = SearchableEntry::parse(&json);
+            owners.extend(line.deleted_users(typed).into_iter().map(|(key, sub)| (key.to_owned(), sub.to_owned())));
+        }
+    }
+    owners.retain(|(key, _)| !names.contains(key));
+    names.extend(owners.iter().map(|(key, _)| key.clone()).chain(unidentified));
+    accounts.extend(owners);
+    names.into_iter().collect()
+}
+
+/// If the log is unreadable, the search itself reports that.
+async fn read(app: &App, past: AuditSearch) -> Vec<Vec<u8>> {
+    let rows = app.read_audit_log(move |storage| storage.past(&AuditSearch { limit: MAX_RENAMES, ..past })).await;
+    rows.unwrap_or_default().into_iter().map(|(_, _, json)| json).collect()
+}

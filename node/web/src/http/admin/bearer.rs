@@ -1,0 +1,91 @@
+//! Authenticates requests to the admin API that carry an API token (RFC 6750).
+
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
+use symbolon_core::admin::{API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, api_token_id};
+use symbolon_core::request::{Actor, Question, try_from_view};
+use symbolon_core::state::TokenAccess;
+use symbolon_server_base::callers::network;
+use zeroize::Zeroizing;
+
+use crate::http::{ApiError, App};
+
+/// Rejected tokens from one address in one burst, and the time after which one more is checked.
+pub(in crate::http) const FAILURES: u64 = 50;
+const FAILURE_REFILL_MS: u64 = 10_000;
+
+/// Marks a request whose API token is valid.
+#[derive(Clone)]
+pub(super) struct Bearer(pub(super) Arc<TokenAccess>);
+
+/// Checks the request's API token, if it has one. Other bearer tokens are ignored, because proxies add their own.
+pub(in crate::http) async fn admit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let Some(token) = token_in(request.headers()) else { return next.run(request).await };
+    let (mut parts, body) = request.into_parts();
+    let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
+    let address = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip());
+    match authenticate(&app, token, address).await {
+        Ok(access) => {
+            parts.extensions.insert(Bearer(Arc::new(access)));
+            next.run(Request::from_parts(parts, body)).await
+        }
+        Err(error) if error.status == 401 => {
+            let challenge = HeaderValue::from_static("Bearer realm=\"admin\", error=\"invalid_token\"");
+            ([(WWW_AUTHENTICATE, challenge)], error).into_response()
+        }
+        Err(error) => error.into_response(),
+    }
+}
+
+fn token_in(headers: &HeaderMap) -> Option<Zeroizing<String>> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    let is_api_token = scheme.eq_ignore_ascii_case("bearer") && token.trim().starts_with(API_TOKEN_PREFIX);
+    is_api_token.then(|| token.trim().to_owned().into())
+}
+
+/// A token that this node knows to be valid is never rate limited: its secret cannot be guessed, and other callers may
+/// share its address. The limit protects the peers from lookups, and the audit log from floods.
+async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> Result<TokenAccess, ApiError> {
+    let id = api_token_id(&token).unwrap_or_default().to_owned();
+    let (question, now) = (AuthenticateApiToken { token }, app.clock.now());
+    let answer = try_from_view(&question, &app.handle.view(), now, &app.crypto);
+    match answer {
+        Some(Ok(access)) => return Ok(access),
+        Some(Err(fault @ ApiTokenFault::NotReady)) => return Err(fault.into()),
+        Some(Err(_)) | None => {}
+    }
+    let (caller, refill_ms) = (network(address), FAILURE_REFILL_MS * app.nodes());
+    if !app.token_failures.allows(caller, refill_ms, now.tick) {
+        let why = "too many invalid API tokens were sent from this address: try again later";
+        return Err(ApiError::new(429, "too_many_guesses", why).retry());
+    }
+    let actor = Actor::Anonymous(address.to_string());
+    let answer = match answer {
+        Some(answer) => answer,
+        None => app.ask_replica(actor.clone(), question, None).await?.0,
+    };
+    match &answer {
+        Ok(_) | Err(ApiTokenFault::NotReady) => app.token_failures.refund(&caller, refill_ms),
+        Err(fault) => {
+            // The ID is recorded only if it is known to be one, and not a part of some other secret.
+            let subject = if *fault == ApiTokenFault::Unknown { String::new() } else { id };
+            app.note_refusal(&actor, AuthenticateApiToken::NAME, subject, &fault.to_string());
+        }
+    }
+    Ok(answer?)
+}
+
+impl From<ApiTokenFault> for ApiError {
+    fn from(fault: ApiTokenFault) -> ApiError {
+        match fault {
+            ApiTokenFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retry(),
+            _ => ApiError::new(401, "invalid_token", fault.to_string()),
+        }
+    }
+}

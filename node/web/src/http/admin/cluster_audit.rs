@@ -1,0 +1,427 @@
+//! Merges the audit logs of all nodes. Each node first returns its own entries and all replicated ones. If an author's
+//! log is unavailable, the receipts that its peers logged stand in for the changes without a replicated entry.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use symbolon_api::audit::{AuditGap, GapKind, SilentNode};
+use symbolon_core::crdt::NodeId;
+use symbolon_core::query::MAX_ANSWER_BYTES;
+use symbolon_core::state::NodeRecord;
+use symbolon_server_base::ports::{AuditSearch, LinePosition, OriginFilter, SearchableEntry};
+use tokio::task::JoinSet;
+
+use super::audit_gaps::{self, Coverage, gap};
+use super::filter_scan::FilterScan;
+use super::node_name::name_or_id;
+use crate::http::App;
+use crate::http::peer::query::audit_search::KIND;
+
+/// The timeout for each node's answer. A node that misses it is not asked again in the same search.
+const NODE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long the log of an older node is scanned. The next page continues the search.
+const SCAN_MS: u64 = 1000;
+
+/// How far the clocks of nodes may differ: the line of a node that received a change can be this much older than the change itself.
+const MAX_CLOCK_SKEW_MS: i64 = 600_000;
+
+/// A response that comes this close to the size limit may have been cut, because its next line did not fit.
+const TRUNCATION_MARGIN_BYTES: usize = 64 << 10;
+
+/// A request to one node for entries of its audit log.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(in crate::http) struct AuditRequest {
+    pub(in crate::http) since_ms: i64,
+    /// The time of the last line that is wanted. Nodes of older builds ignore it, and send their latest lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::http) until_ms: Option<i64>,
+    pub(in crate::http) actor: Option<String>,
+    pub(in crate::http) subject: Option<String>,
+    /// An alternative text that the subject may contain. Older builds ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::http) also: Option<String>,
+    /// An actor whose lines are wanted whatever their subject is. Older builds ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::http) acting: Option<String>,
+    /// The actor's name, to match lines that have only their address as the actor. Older builds ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::http) proven: Option<String>,
+    /// Whether only failures are wanted. Older builds ignore this field, so their logs are [scanned](FilterScan).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::http) failures: bool,
+    pub(in crate::http) limit: usize,
+    /// Which nodes made the changes that the lines are about.
+    #[serde(default)]
+    pub(in crate::http) authors: OriginFilter,
+    /// See [`AuditSearch::users`]. Older builds ignore this field and the following ones.
+    #[serde(default)]
+    pub(in crate::http) users: Vec<String>,
+    #[serde(default)]
+    pub(in crate::http) subject_users: Vec<String>,
+    #[serde(default)]
+    pub(in crate::http) actor_users: Vec<String>,
+    #[serde(default)]
+    pub(in crate::http) accounts: Vec<(String, String)>,
+    #[serde(default)]
+    pub(in crate::http) replicated: bool,
+    /// Requests an [`NodeAuditResponse`] instead of an array of entries.
+    #[serde(default)]
+    pub(in crate::http) coverage: bool,
+}
+
+/// The audit lines of several nodes, and the nodes that did not answer.
+#[derive(Default)]
+pub(in crate::http) struct MergedAuditLog {
+    /// The latest first.
+    pub(in crate::http) lines: Vec<Value>,
+    /// The nodes that did not answer, each with the reason.
+    pub(in crate::http) silent: Vec<SilentNode>,
+    /// The entries that may be missing, including those of the silent nodes.
+    pub(in crate::http) gaps: Vec<AuditGap>,
+    /// If a time or size limit interrupted a node's search, the time that it reached. `lines` has no earlier entries,
+    /// and the next page begins before this time even if this one is not full.
+    pub(in crate::http) searched_since_ms: Option<i64>,
+}
+
+/// One node's result.
+#[derive(Default, Deserialize)]
+struct NodeAuditResponse {
+    lines: Vec<Value>,
+    /// `None` if it was not requested, or the node runs an older build.
+    coverage: Option<Coverage>,
+    /// See [`MergedAuditLog::searched_since_ms`].
+    #[serde(skip)]
+    searched_since_ms: Option<i64>,
+}
+
+type NodeResponses = BTreeMap<NodeId, Result<NodeAuditResponse, String>>;
+
+impl AuditRequest {
+    /// Whether an entry matches the filters that older builds ignore.
+    pub(super) fn passes_newer_filters(&self, line: &Value) -> bool {
+        (!self.failures || SearchableEntry::of(line).is_failure())
+            && (self.users.is_empty() || SearchableEntry::of(line).involves(&self.users, &self.accounts))
+    }
+
+    /// Whether the search is for an actor such as `node n2`, which stands for the receipts of that node's changes.
+    fn is_for_receipts(&self) -> bool {
+        self.actor.as_deref().is_some_and(|actor| actor.starts_with("node "))
+    }
+
+    /// Whether a line is not later than `until_ms`.
+    fn is_before_end(&self, line: &Value) -> bool {
+        self.until_ms.is_none_or(|until| line["at_ms"].as_i64().is_some_and(|at| at <= until))
+    }
+
+    /// Rejects a response with entries later than `until_ms`. An older build ignores that field, and returns its
+    /// latest entries.
+    fn check_range(&self, lines: Vec<Value>) -> Result<Vec<Value>, String> {
+        match matches!(self.authors, OriginFilter::Others(_)) || lines.iter().all(|line| self.is_before_end(line)) {
+            true => Ok(lines),
+            false => Err("the node runs an older version that returns only its latest audit log entries".to_owned()),
+        }
+    }
+}
+
+impl From<AuditRequest> for AuditSearch {
+    fn from(request: AuditRequest) -> AuditSearch {
+        AuditSearch {
+            since_ms: request.since_ms,
+            until_ms: request.until_ms,
+            actor: request.actor,
+            subject: request.subject,
+            also: request.also,
+            acting: request.acting,
+            proven: request.proven,
+            failures: request.failures,
+            limit: request.limit,
+            authors: request.authors,
+            users: request.users,
+            subject_users: request.subject_users,
+            actor_users: request.actor_users,
+            accounts: request.accounts,
+            replicated: request.replicated,
+            by_time: true,
+            ..AuditSearch::default()
+        }
+    }
+}
+
+impl MergedAuditLog {
+    /// Adds a node's gaps or its failure, and returns its entries.
+    fn record(&mut self, app: &App, node: NodeId, answer: Result<NodeAuditResponse, String>) -> Vec<Value> {
+        let view = app.handle.view();
+        match answer {
+            Ok(NodeAuditResponse { lines, coverage, searched_since_ms }) => {
+                let older = || vec![gap(&view, GapKind::OlderVersion, node)];
+                AuditGap::merge(&mut self.gaps, coverage.map_or_else(older, |coverage| coverage.gaps));
+                self.searched_since_ms = self.searched_since_ms.max(searched_since_ms);
+                lines
+            }
+            Err(why) => {
+                self.gaps.push(gap(&view, GapKind::Unreachable, node));
+                self.silent.push(SilentNode {
+                    node: node.to_string(),
+                    name: name_or_id(&view, node).to_string(),
+                    why,
+                });
+                Vec::new()
+            }
+        }
+    }
+
+    /// Sorts the entries, and removes copies and what is outside the requested range.
+    fn trim(&mut self, wanted: &AuditRequest) {
+        let MergedAuditLog { lines, gaps, searched_since_ms, .. } = self;
+        gaps.retain(|gap| gap.overlaps(wanted.since_ms, wanted.until_ms));
+        lines.retain(|line| wanted.is_before_end(line) && line["at_ms"].as_i64() >= *searched_since_ms);
+        lines.sort_by_cached_key(|line| {
+            let [at_ms, id] = ["at_ms", "id"].map(|name| line[name].as_i64().unwrap_or_default());
+            // The author's own row precedes its copies.
+            (std::cmp::Reverse(LinePosition::new(at_ms, line["entry_id"].as_str(), id)), line["node"].is_string())
+        });
+        lines.dedup_by(|line, kept| line["entry_id"].is_string() && line["entry_id"] == kept["entry_id"]);
+        lines.truncate(wanted.limit);
+    }
+
+    /// Adds the receipts that match a request, each once, unless a replicated entry covers them.
+    async fn add_receipts(&mut self, app: &Arc<App>, nodes: &mut BTreeSet<NodeId>, request: AuditRequest) {
+        let change = |line: &Value, author: &str| Some((line[author].as_str()?.to_owned(), line["at_ms"].as_i64()?));
+        let receipt = |line: &Value| ["node", "written_ms", "entries", "entry_id"].map(|name| line[name].to_string());
+        let covered: BTreeSet<_> = self.lines.iter().filter_map(|line| change(line, "origin")).collect();
+        let mut seen: BTreeSet<_> = self.lines.iter().map(receipt).collect();
+        let names = NodeNames::of(app);
+        for (node, answer) in query_nodes(app, nodes.clone(), &request).await {
+            let Ok(NodeAuditResponse { mut lines, .. }) = answer else {
+                nodes.remove(&node);
+                self.record(app, node, answer);
+                continue;
+            };
+            for line in lines.iter_mut().filter(|line| line["written_ms"].is_i64() && line["entry_id"].is_null()) {
+                line["at_ms"] = line["written_ms"].clone();
+            }
+            let has_more = lines.len() >= request.limit || is_truncated(&lines, request.limit);
+            let reached_ms = complete_since_ms(&lines);
+            // An older node cannot apply these conditions itself.
+            lines.retain(|line| {
+                let is_covered = change(line, "node").is_some_and(|change| covered.contains(&change));
+                // Defaults and the users file are written with the lowest timestamp, which is not the time of an event.
+                let is_dated = line["at_ms"] != 0 || request.is_for_receipts();
+                is_dated && request.passes_newer_filters(line) && (line["entry_id"].is_string() || !is_covered)
+            });
+            if has_more && lines.len() < request.limit {
+                self.searched_since_ms = self.searched_since_ms.max(reached_ms);
+            }
+            for line in lines.into_iter().filter(|line| seen.insert(receipt(line))) {
+                let author = line["node"].as_str().unwrap_or_default().to_owned();
+                self.lines.push(names.with_node_name(&author, line));
+            }
+        }
+    }
+}
+
+/// The latest lines of the whole cluster, each once.
+pub(in crate::http) async fn search_all(app: &Arc<App>, wanted: AuditRequest) -> MergedAuditLog {
+    let wanted = AuditRequest { authors: OriginFilter::This, replicated: true, ..wanted };
+    let answers = query_members(app, &AuditRequest { coverage: true, ..wanted.clone() }).await;
+    let mut answered: BTreeSet<NodeId> =
+        answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(node, _)| *node).collect();
+    let coverages = answers.values().flatten().filter_map(|answer| answer.coverage.as_ref());
+    let mut available = answered.clone();
+    available.extend(coverages.flat_map(|coverage| &coverage.handed_over));
+    let gaps = audit_gaps::of_other_nodes(app, |node| answers.contains_key(node) || available.contains(node));
+    let (mut merged, names) = (MergedAuditLog { gaps, ..MergedAuditLog::default() }, NodeNames::of(app));
+    for (node, answer) in answers {
+        let (lines, node) = (merged.record(app, node, answer), node.to_string());
+        merged.lines.extend(lines.into_iter().map(|line| names.with_node_name(&node, line)));
+    }
+    merged.trim(&wanted);
+    for request in receipt_requests(app, &merged, &available, &wanted) {
+        merged.add_receipts(app, &mut answered, request).await;
+    }
+    merged.trim(&wanted);
+    // A replicated entry looks the same, whichever node returned it.
+    for line in merged.lines.iter_mut().filter_map(Value::as_object_mut) {
+        if line.contains_key("entry_id")
+            && line.remove("node").is_some()
+            && line.get("written_ms") == line.get("at_ms")
+        {
+            line.remove("written_ms");
+        }
+    }
+    merged
+}
+
+/// The requests for the changes of the authors whose logs are not `available`, or were lost for a period.
+fn receipt_requests(
+    app: &App,
+    merged: &MergedAuditLog,
+    available: &BTreeSet<NodeId>,
+    wanted: &AuditRequest,
+) -> Vec<AuditRequest> {
+    // A rejected request changes nothing, so it has no receipt.
+    if wanted.failures {
+        return Vec::new();
+    }
+    // Receipts that precede a full page would be cut off. Older nodes compare the time of receipt.
+    let has_older = merged.gaps.iter().any(|gap| gap.kind == GapKind::OlderVersion);
+    let last = merged.lines.last().filter(|_| merged.lines.len() >= wanted.limit);
+    let last_ms = last.and_then(|line| line["at_ms"].as_i64()).unwrap_or(i64::MIN);
+    let since_ms = wanted.since_ms.max(last_ms.saturating_sub(if has_older { MAX_CLOCK_SKEW_MS } else { 0 }));
+    let except = |nodes| AuditRequest { since_ms, authors: OriginFilter::Others(nodes), ..wanted.clone() };
+    if wanted.is_for_receipts() {
+        return vec![except(Vec::new())];
+    }
+    let ids = || available.iter().map(ToString::to_string);
+    let is_loss = |gap: &&AuditGap| gap.kind == GapKind::LostDatabase || gap.since_ms.is_some();
+    let losses = merged.gaps.iter().filter(is_loss).filter(|gap| gap.overlaps(since_ms, None));
+    let requests = losses.map(|gap| AuditRequest {
+        since_ms: since_ms.max(gap.since_ms.unwrap_or(i64::MIN)),
+        until_ms: wanted.until_ms.into_iter().chain(gap.until_ms).min(),
+        ..except(ids().filter(|id| gap.node.as_ref() != Some(id)).collect())
+    });
+    let lacks_author = app.handle.view().cells.vector().iter().any(|(author, _)| !available.contains(&author.node));
+    requests.chain(lacks_author.then(|| except(ids().collect()))).collect()
+}
+
+/// Whether the size limit may have ended a response before `limit` lines.
+pub(super) fn is_truncated(lines: &[Value], limit: usize) -> bool {
+    let bytes = || lines.iter().map(|line| line.to_string().len()).sum::<usize>();
+    lines.len() < limit && bytes() + TRUNCATION_MARGIN_BYTES > MAX_ANSWER_BYTES
+}
+
+/// The time since which a truncated response is complete. If all its entries have one timestamp, the remaining ones
+/// with that timestamp are skipped, so that the next page makes progress.
+fn complete_since_ms(lines: &[Value]) -> Option<i64> {
+    let times = || lines.iter().filter_map(|line| line["at_ms"].as_i64());
+    Some(times().min()?.saturating_add(1).min(times().max()?))
+}
+
+/// The latest lines of one node, as it holds them. `None` if no node has this name or id.
+pub(in crate::http) async fn search_one(app: &Arc<App>, node: &str, wanted: AuditRequest) -> Option<MergedAuditLog> {
+    let (names, wanted) = (NodeNames::of(app), AuditRequest { coverage: true, ..wanted });
+    let own = app.handle.view().identity.node;
+    let is_match = |id: &NodeId| names.matches(&id.to_string(), node);
+    let found = app.members.others().into_iter().chain([own]).find(is_match)?;
+    let (id, answer) = query_nodes(app, [found], &wanted).await.pop_first()?;
+    let mut merged = MergedAuditLog::default();
+    merged.lines =
+        merged.record(app, id, answer).into_iter().map(|line| names.with_node_name(&id.to_string(), line)).collect();
+    merged.trim(&wanted);
+    Some(merged)
+}
+
+/// Asks this node and its peers, except those that are known to be unreachable.
+async fn query_members(app: &Arc<App>, wanted: &AuditRequest) -> NodeResponses {
+    let (own, peers) = (app.handle.view().identity.node, app.members.others());
+    let stats = if peers.is_empty() { None } else { app.handle.report().await };
+    let (down, up): (Vec<NodeId>, Vec<NodeId>) = peers.into_iter().partition(|node| {
+        let peer = stats.as_ref().and_then(|stats| stats.peers.get(node));
+        peer.is_some_and(|peer| peer.failures > 0 && peer.failures_unheard > 0)
+    });
+    let mut answers = query_nodes(app, up.into_iter().chain([own]), wanted).await;
+    answers.extend(down.into_iter().map(|node| (node, Err("the last attempt to reach the node failed".to_owned()))));
+    answers
+}
+
+/// Asks several nodes at the same time, perhaps this one among them.
+async fn query_nodes(
+    app: &Arc<App>,
+    nodes: impl IntoIterator<Item = NodeId>,
+    wanted: &AuditRequest,
+) -> NodeResponses {
+    let mut tasks = JoinSet::new();
+    for node in nodes {
+        let (app, wanted) = (app.clone(), wanted.clone());
+        tasks.spawn(async move {
+            let late = |_| Err(format!("no response within {} s", NODE_TIMEOUT.as_secs()));
+            (node, tokio::time::timeout(NODE_TIMEOUT, search(&app, node, wanted)).await.unwrap_or_else(late))
+        });
+    }
+    // The tasks do not panic, so all answers arrive here.
+    let mut answers = NodeResponses::new();
+    while let Some(answer) = tasks.join_next().await {
+        answers.extend(answer.ok());
+    }
+    answers
+}
+
+/// Searches the log of one node.
+async fn search(app: &App, node: NodeId, wanted: AuditRequest) -> Result<NodeAuditResponse, String> {
+    if node == app.handle.view().identity.node {
+        let coverage = if wanted.coverage { Some(app.audit_coverage().await?) } else { None };
+        return Ok(NodeAuditResponse {
+            lines: app.audit_entries(wanted.into()).await?,
+            coverage,
+            searched_since_ms: None,
+        });
+    }
+    let deadline_ms = app.clock.now().tick.0 + SCAN_MS;
+    let answer = fetch(app, node, &wanted).await?;
+    let is_older = wanted.coverage && answer.coverage.is_none();
+    if !is_older || answer.lines.iter().all(|line| wanted.passes_newer_filters(line)) {
+        let searched_since_ms =
+            complete_since_ms(&answer.lines).filter(|_| is_truncated(&answer.lines, wanted.limit));
+        return Ok(NodeAuditResponse { searched_since_ms, ..answer });
+    }
+    let mut scan = FilterScan::new(&wanted);
+    loop {
+        let page = fetch(app, node, &scan.request).await?;
+        let searched_since_ms = scan.examine(page.lines);
+        if searched_since_ms.is_none() || app.clock.now().tick.0 >= deadline_ms {
+            return Ok(NodeAuditResponse { lines: scan.found, coverage: None, searched_since_ms });
+        }
+    }
+}
+
+/// Sends one request to a peer.
+async fn fetch(app: &App, node: NodeId, wanted: &AuditRequest) -> Result<NodeAuditResponse, String> {
+    let question = serde_json::to_vec(wanted).map_err(|problem| problem.to_string())?;
+    let json = app.members.ask(node, KIND, &question).await.map_err(|error| error.to_string())?;
+    let answer = match json.starts_with(b"[") {
+        true => {
+            serde_json::from_slice(&json).map(|lines| NodeAuditResponse { lines, ..NodeAuditResponse::default() })
+        }
+        false => serde_json::from_slice(&json),
+    };
+    let mut answer = answer.map_err(|problem| format!("the node's response is invalid: {problem}"))?;
+    answer.lines.retain(Value::is_object);
+    Ok(NodeAuditResponse { lines: wanted.check_range(answer.lines)?, ..answer })
+}
+
+/// The names of nodes, by their ids.
+struct NodeNames(BTreeMap<String, NodeLabel>);
+
+struct NodeLabel {
+    name: Arc<str>,
+    /// The name, made unique if another node has the same one.
+    unique: Arc<str>,
+}
+
+impl NodeNames {
+    fn of(app: &App) -> NodeNames {
+        let view = app.handle.view();
+        let label = |node: NodeId, record: &NodeRecord| NodeLabel {
+            name: record.name.clone(),
+            unique: name_or_id(&view, node),
+        };
+        NodeNames(view.nodes.iter().map(|(node, record)| (node.to_string(), label(*node, record))).collect())
+    }
+
+    /// Whether the typed text identifies this node. If several nodes share a name, the first is found.
+    fn matches(&self, node: &str, typed: &str) -> bool {
+        node == typed || self.0.get(node).is_some_and(|label| [&*label.name, &*label.unique].contains(&typed))
+    }
+
+    /// Adds to an audit line the node at which its event happened.
+    fn with_node_name(&self, node: &str, mut line: Value) -> Value {
+        let node = line["origin"].as_str().unwrap_or(node);
+        let name = self.0.get(node).map(|label| &*label.unique).or(line["origin_name"].as_str());
+        line["where"] = json!(name.unwrap_or(node));
+        line
+    }
+}

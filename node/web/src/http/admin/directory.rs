@@ -1,0 +1,58 @@
+//! The route with which an administrator rechecks the directory's users immediately.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use hyper::Uri;
+use serde_json::{Value, json};
+use symbolon_api::directory::{RecheckBody, RecheckResult};
+use symbolon_core::login::LoginFault;
+use symbolon_core::request::Unavailable;
+use symbolon_core::state::Permission;
+use symbolon_server_base::runtime::task;
+use tokio::sync::oneshot;
+
+use super::Admin;
+use super::routing::{Need, Routes};
+use crate::http::middleware::read::Json;
+use crate::http::middleware::reply::to_json;
+use crate::http::{ApiError, App};
+
+/// The request waits this long for the result. A longer recheck continues in the background.
+const WAIT: Duration = Duration::from_secs(8);
+
+pub(super) fn routes() -> Routes {
+    Routes::new().at("/api/admin/directory/recheck").post(recheck, Need::CHANGE, |op| {
+        op.summary(
+            "Signs out users whose directory account is locked or removed, and updates the groups of the others.",
+        )
+        .body::<RecheckBody>(json!({ "accept_missing": 0 }))
+        .errors(&[404])
+        .returns::<RecheckResult>(200)
+    })
+}
+
+async fn recheck(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    uri: Uri,
+    Json(body): Json<RecheckBody>,
+) -> Result<axum::Json<Value>, ApiError> {
+    // The body may have arrived late, and the survey runs before the core authorizes the first change.
+    admin.require(&app, uri.path(), &[Permission::Change])?;
+    if app.handle.view().directory().is_none() {
+        let why = "no directory is configured on this node: set directory.urls and directory.people";
+        return Err(ApiError::new(404, "no_directory", why));
+    }
+    let permit = app.rechecks.requests.clone().try_acquire_owned().map_err(|_| Unavailable::Busy)?;
+    let (sender, result) = oneshot::channel();
+    task::spawn(async move {
+        let _permit = permit;
+        sender.send(app.recheck(admin.principal(), body.accept_missing).await).ok();
+    });
+    match tokio::time::timeout(WAIT, result).await {
+        Ok(result) => Ok(to_json(result.ok().flatten().ok_or(LoginFault::NotReady)?)),
+        Err(_) => Ok(to_json(RecheckResult::default())),
+    }
+}

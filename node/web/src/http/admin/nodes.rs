@@ -1,0 +1,177 @@
+//! The routes that list known and pinned nodes, and that pin a node by hand.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::json;
+use symbolon_api::nodes::{self, KnownNode, NodeList};
+use symbolon_api::readiness::Condition;
+use symbolon_api::status::{ClusterStatus, NodeStatus};
+use symbolon_core::admin::{JoinTerms, PeerInfo, PinPeer};
+use symbolon_core::admission;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
+use symbolon_core::state::{Membership, View};
+use symbolon_server_base::certificate::SignedCertificateRequest;
+
+use super::members::membership_status;
+use super::recovery::Introducer;
+use super::routing::{Need, Routes};
+use super::{Admin, apply_change};
+use crate::http::admin::issuer_url;
+use crate::http::middleware::read::{Json, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::peer::gossip;
+use crate::http::{ApiError, App, ops};
+
+/// The status waits this long for the gossip counters of the replica, and leaves them out if they take longer.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .at("/api/admin/nodes")
+        .get(list, Need::VIEW, |op| op.summary("Lists the nodes of the cluster.").returns::<NodeList>(200))
+        .at("/api/admin/status")
+        .get(status, Need::VIEW, |op| {
+            op.summary("Returns the status of this node and its peers, as seen by this node.")
+                .returns::<ClusterStatus>(200)
+        })
+        .at("/api/admin/nodes/seed")
+        .post(pin_peer, Need::NODES, |op| {
+            op.summary("Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.")
+                .body::<nodes::Peer>(json!({
+                    "node_id": "…", "kem_public_key_der": "…", "gossip_signing_pub_key_der": "…",
+                    "address": "https://…",
+                }))
+                .empty_or_receipt()
+        })
+}
+
+/// A peer, with the certificate request that it sends when it joins.
+pub(in crate::http) type Peer = nodes::Peer<SignedCertificateRequest>;
+
+/// Decodes a peer's ID and keys.
+pub(in crate::http) fn peer_info(peer: Peer) -> Result<PeerInfo, ApiError> {
+    let invalid = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
+    let der = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
+    let node = peer.node_id.parse().map_err(|e| ApiError::new(400, "invalid", format!("node_id: {e}")))?;
+    let gossip_key = der(&peer.gossip_signing_pub_key_der).and_then(|der| p256_from_spki_der(&der));
+    let gossip_key = gossip_key.ok_or_else(|| {
+        invalid("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
+    })?;
+    let kem_key = der(&peer.kem_public_key_der).and_then(|der| ml_kem_from_spki_der(&der));
+    let kem_key = kem_key.ok_or_else(|| {
+        invalid("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
+    })?;
+    let inviter = peer.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
+    let inviter =
+        inviter.map(|bytes| bytes.ok_or_else(|| invalid("inviter", "must be 16 bytes in base64url"))).transpose()?;
+    let terms = JoinTerms { cluster: peer.cluster, issuer: peer.issuer, inviter };
+    Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: peer.address, terms })
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
+    let view = app.handle.view();
+    let known = view.nodes.values().map(|record| KnownNode {
+        node_id: record.node.to_string(),
+        name: Some(record.name.to_string()),
+        address: record.address.to_string(),
+        incarnation: Some(record.incarnation.0.to_string()),
+        pinned: view.pinned.contains_key(&record.node),
+        is_self: record.node == view.identity.node,
+    });
+    let only_pinned = view.pinned.values().filter(|peer| !view.nodes.contains_key(&peer.node));
+    let only_pinned = only_pinned.map(|peer| KnownNode {
+        node_id: peer.node.to_string(),
+        name: None,
+        address: peer.address.to_string(),
+        incarnation: None,
+        pinned: true,
+        is_self: false,
+    });
+    to_json(NodeList { nodes: known.chain(only_pinned).collect() }).into_response()
+}
+
+/// Reports the status of this node, and its view of the other nodes.
+async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
+    // While the store is down, no replica can report. Operators need the status just then, so do not wait for one.
+    let stats = match app.handle.is_down() {
+        true => None,
+        false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten(),
+    };
+    let view = app.handle.view();
+    let (own, issuer_node) = (view.identity.node, issuer_url::sole_node(&view));
+    let ids: BTreeSet<NodeId> = view.nodes.keys().chain(view.pinned.keys()).chain([&own]).copied().collect();
+    let nodes = ids
+        .into_iter()
+        .filter(|id| admission::is_listed(&view, *id, app.now()))
+        .map(|id| {
+            let (record, pinned) = (view.nodes.get(&id), view.pinned.get(&id));
+            let address = record.map(|record| &*record.address).or_else(|| pinned.map(|peer| &*peer.address));
+            NodeStatus {
+                node_id: id.to_string(),
+                name: record.map_or_else(|| id.to_string(), |record| record.name.to_string()),
+                address: address.unwrap_or(&view.config.address).to_owned(),
+                is_self: id == own,
+                owns_issuer: Some(issuer_node == Some(id)),
+                status: Some(membership_status(admission::standing(&view, id)).to_owned()),
+                standing: Some(admission::standing(&view, id).name().to_owned()),
+                ready: (id == own).then(|| ops::readiness(&app)),
+                peer: stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer_status),
+            }
+        })
+        .collect();
+    let (now, issuer) = (app.now().0 as f64 / 1e3, Some(view.config.issuer.clone()));
+    to_json(ClusterStatus {
+        now,
+        issuer,
+        last_backup: ops::backups::last(&app).map(|made| made.seconds()),
+        nodes,
+        warnings: [
+            crate::settings::cluster_warnings(&view),
+            ops::conflicts::warnings(&view),
+            role_warnings(&view),
+            super::names::warnings(&view),
+        ]
+        .concat(),
+        name_conflicts: super::names::conflicts(&view),
+    })
+    .into_response()
+}
+
+/// Warnings about roles that are not in effect.
+fn role_warnings(view: &View) -> Vec<Condition> {
+    let groups = [view.admin_group(), view.helper_group()];
+    let users: BTreeSet<&str> =
+        view.memberships_in(&groups).filter_map(Membership::parse).map(|(user, _)| user).collect();
+    let describe = |user| Condition {
+        name: "role_withheld".into(),
+        detail: format!("exposed credentials withhold the role of {user}: run `symbolon user reset` on a node"),
+    };
+    let mut warnings = Vec::from_iter(users.into_iter().filter(|user| view.has_withheld_role(user)).map(describe));
+    if view.is_mail_exposed() {
+        let detail = "a restricted API token changed the mail settings, so emailed links set exposed credentials: \
+                      run `symbolon settings remove mail`, and enter the settings again";
+        warnings.push(Condition { name: "mail_exposed".into(), detail: detail.into() });
+    }
+    if view.is_chosen_admin_group_vacant() {
+        let detail = "no member of the administrator group can act as an administrator: run \
+                      `symbolon group add-member` on a node's host";
+        warnings.push(Condition { name: "no_administrator".into(), detail: detail.into() });
+    }
+    warnings
+}
+
+async fn pin_peer(
+    State(app): State<Arc<App>>,
+    Introducer(admin): Introducer,
+    Params(wait): Params<Wait>,
+    Json(peer): Json<Peer>,
+) -> Result<Response, ApiError> {
+    apply_change(&app, admin, PinPeer(peer_info(peer)?), &wait).await
+}

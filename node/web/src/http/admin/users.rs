@@ -1,0 +1,427 @@
+//! Admin routes for users: their profiles, passwords, status and group memberships.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use serde_json::{Map, Value, json};
+use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
+use symbolon_core::admin::{
+    AddUser, DeleteUser, EditTarget, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
+};
+use symbolon_core::login::foreign_hash;
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, RecordInvitation, Weakness};
+use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
+use symbolon_core::state::name::new_login_name;
+use symbolon_core::state::{InvitationDelivery, Namespace, Permission, Profile, View};
+use symbolon_core::time::Wall;
+use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, check_form};
+use zeroize::Zeroizing;
+
+use super::conditional::with_etag;
+use super::names::{aliases, current_name, group_key, group_keys};
+use super::page::Page;
+use super::read_only::ReadOnly;
+use super::routing::{Need, Routes, action};
+use super::{Admin, apply_change, change, not_found, receipt_response, with_warning};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::openapi::{DraftOperation, response, schema_ref};
+use crate::http::{ApiError, App};
+
+const READ_ONLY: ReadOnly = ReadOnly {
+    fixed: &[
+        ("sub", None),
+        ("disabled", Some("/api/admin/users/{name}/disabled")),
+        ("current_username", Some("/api/admin/users/{name}/name")),
+    ],
+    status: &[
+        "has_password",
+        "imported_password_hash",
+        "has_second_factor",
+        "passkeys",
+        "aliases",
+        "current_groups",
+        "role_withheld",
+    ],
+    copy_marker: Some("sub"),
+};
+
+pub(super) fn routes() -> Routes {
+    let creates_link = |op: DraftOperation| {
+        op.query(&[("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false))])
+            .errors(&[404, 502])
+            .returns::<PasswordLink>(201)
+    };
+    Routes::new()
+        .at("/api/admin/users")
+        .get(list, Need::VIEW_USERS, |op| op.summary("Lists users.").paged("users", schema_ref("User")))
+        .post(add, Need::CHANGE, |op| {
+            op.summary("Creates a user with a password or an Argon2id password hash.")
+                .json(schema_ref("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
+                .errors(&[404, 409])
+                .with_receipt(201, response::<CreatedUser>())
+        })
+        .at("/api/admin/users/{name}")
+        .get(show, Need::VIEW_USERS, |op| {
+            op.summary("Returns a user.").errors(&[404]).responds(200, schema_ref("User"))
+        })
+        .put_and_patch(edit, Need::CHANGE, |op| {
+            op.summary(
+                "Updates the specified fields. A `null` value removes a field. `groups` replaces all memberships. \
+                 A different password ends all of the user's sessions.",
+            )
+            .json(schema_ref("UserProfile"), json!({ "email": "ada@example.org" }))
+            .errors(&[404])
+            .empty_or_receipt()
+        })
+        .delete(remove, Need::CHANGE, |op| {
+            op.summary("Deletes a user, and revokes their sessions and tokens.")
+                .errors(&[404, 409])
+                .empty_or_receipt()
+        })
+        .at("/api/admin/users/{name}/disabled")
+        .put(disable, Need::CHANGE, action("Disables a user, and revokes their sessions and tokens."))
+        .delete(enable, Need::CHANGE, action("Enables a disabled user."))
+        .at("/api/admin/users/{name}/factors")
+        .delete(
+            reset_factors,
+            Need::CHANGE,
+            action("Removes a user's second factors and passkeys, for example after a device is lost."),
+        )
+        .at("/api/admin/users/{name}/groups/{group}")
+        .put(join, Need::CHANGE, action("Adds a user to a group."))
+        .delete(leave, Need::CHANGE, action("Removes a user from a group."))
+        .at("/api/admin/users/{name}/invitation")
+        .post(invite, Need::CREATE_LINKS, move |op| {
+            creates_link(op.summary(
+                "Creates a single-use invitation link, valid for 7 days, that lets a new user set a password.",
+            ))
+        })
+        .at("/api/admin/users/{name}/reset")
+        .post(reset, Need::CREATE_LINKS, move |op| {
+            creates_link(op.summary(
+                "Creates a single-use password reset link, valid for one day. The current password remains valid \
+                 until the link is used.",
+            ))
+        })
+}
+
+fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
+    let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
+    match (&body.password, &body.password_hash) {
+        (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
+        (Some(password), None) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
+            invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
+        }
+        (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
+        (None, Some(hash)) => match check_form(hash) {
+            Ok(()) => Ok(Some(Password::Hash(hash.clone()))),
+            Err(problem) => invalid(format!("password_hash: {problem}")),
+        },
+        (None, None) => Ok(None),
+    }
+}
+
+/// A warning about a password that was stored, but that the user could not have chosen on a page.
+fn password_warning(app: &App, name: &str, password: Option<&Zeroizing<String>>) -> Option<String> {
+    let view = app.handle.view();
+    let weakness = view.check_new_password(name, view.user(name)?.profile, password?).err()?;
+    Some(match weakness {
+        Weakness::Short(count) => format!("the password is shorter than the recommended {count} characters"),
+        easy_to_guess => easy_to_guess.to_string(),
+    })
+}
+
+/// Everything that administrators see of a user.
+pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
+    let user = view.user(name)?;
+    let groups: Vec<String> = view.groups_of(name).map(str::to_owned).collect();
+    let current_groups: Vec<String> = groups.iter().map(|group| view.group_name(group).to_owned()).collect();
+    Some(UserResponse {
+        username: name.to_owned(),
+        current_username: current_name(view, Namespace::Users, name),
+        aliases: aliases(view, Namespace::Users, name),
+        sub: view.public_subject(name, user.sub),
+        disabled: user.is_disabled,
+        has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
+        imported_password_hash: foreign_hash::scheme_of(view, name).map(|scheme| scheme.name().to_owned()),
+        has_second_factor: view.has_second_factor(name),
+        passkeys: view.passkeys(name).len(),
+        current_groups: Some(current_groups).filter(|current| *current != groups),
+        groups,
+        role_withheld: view.has_withheld_role(name).then(|| UserDenial::RoleWithheld.to_string()),
+        profile: fields_of(user.profile),
+    })
+}
+
+/// Resolves the name in a path to a username, as sign-in does: by any spelling, or by a verified email address. An
+/// unknown name is returned unchanged.
+pub(super) fn resolve_user(app: &App, typed: String) -> String {
+    app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
+    let view = app.handle.view();
+    let names = view.all::<Profile>(&page.query.after).map(|(name, _)| name);
+    page.respond("users", names.filter_map(|name| render(&view, name)))
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
+    let name = resolve_user(&app, name);
+    let view = app.handle.view();
+    let user = render(&view, &name).ok_or_else(|| not_found("user", &name))?;
+    Ok(with_etag(&view, &EditTarget::User(name), user))
+}
+
+async fn add(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    Json(body): Json<UserBody>,
+) -> Result<Response, ApiError> {
+    let missing = || ApiError::new(400, "invalid", "username: a username is required");
+    let typed = body.username.clone().ok_or_else(missing)?;
+    let (groups, password) = (group_keys(&app, &body.groups.clone().unwrap_or_default()), password_of(&body)?);
+    let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
+    let (sub, receipt) = change(&app, admin, question, &wait).await?;
+    let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
+    let warning = password_warning(&app, &user.username, body.password.as_ref());
+    Ok((StatusCode::CREATED, with_warning(user, &receipt, warning)).into_response())
+}
+
+async fn edit(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<Wait>,
+    Json(mut fields): Json<Map<String, Value>>,
+) -> Result<Response, ApiError> {
+    let (id, wait) = (resolve_user(&app, name.clone()), wait.or_brief());
+    let shown = app.handle.view().user_name(&id).to_owned();
+    if fields
+        .get("username")
+        .is_some_and(|other| !other.is_null() && [&name, &id, &shown].iter().all(|own| *other != **own))
+    {
+        let message = "username: to rename the user, append /name to this path; to change group memberships, use \
+             /api/admin/users/{name}/groups/{group}";
+        return Err(ApiError::new(400, "invalid", message));
+    }
+    let current = render(&app.handle.view(), &id);
+    let outdated = READ_ONLY.take(&mut fields, current.as_ref().map(fields_of).as_ref())?;
+    let named = ["password", "password_hash"].into_iter().find(|name| fields.contains_key(*name));
+    let body: UserBody = serde_path_to_error::deserialize(Value::Object(fields))
+        .map_err(|error| ApiError::new(400, "invalid", error.to_string()))?;
+    let password = password_of(&body)?;
+    if let Some(field) = named.filter(|_| password.is_none() && current.is_some_and(|user| user.has_password)) {
+        let problem = format!("{field}: a password cannot be removed; set a new one, or omit this field");
+        return Err(ApiError::new(400, "invalid", problem));
+    }
+    let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
+    let groups = body.groups.map(|groups| group_keys(&app, &groups));
+    let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups }, &id, &wait).await?;
+    let warnings =
+        warning.into_iter().chain(password_warning(&app, &id, body.password.as_ref().filter(|_| receipt.changed)));
+    let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
+    Ok(match outdated {
+        None => receipt_response(&receipt, &wait, warning),
+        Some(outdated) => {
+            let warnings: Vec<String> = [outdated].into_iter().chain(warning).collect();
+            with_warning((), &receipt, Some(warnings.join("; ")))
+        }
+    })
+}
+
+async fn remove(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let name = resolve_user(&app, name);
+    reduce_access(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_brief()).await
+}
+
+async fn disable(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let name = resolve_user(&app, name);
+    reduce_access(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_brief()).await
+}
+
+async fn enable(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    apply_change(&app, admin, SetDisabled { name: resolve_user(&app, name), disabled: false }, &wait).await
+}
+
+async fn reset_factors(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    apply_change(&app, admin, ResetFactors { name: resolve_user(&app, name) }, &wait.or_brief()).await
+}
+
+async fn invite(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(by_mail): Params<LinkQuery>,
+) -> Result<Response, ApiError> {
+    make_link(&app, admin, &name, LinkPurpose::Invitation, &by_mail).await
+}
+
+async fn reset(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(by_mail): Params<LinkQuery>,
+) -> Result<Response, ApiError> {
+    make_link(&app, admin, &name, LinkPurpose::Reset, &by_mail).await
+}
+
+async fn make_link(
+    app: &App,
+    admin: Admin,
+    name: &str,
+    purpose: LinkPurpose,
+    by_mail: &LinkQuery,
+) -> Result<Response, ApiError> {
+    let user = resolve_user(app, name.to_owned());
+    let IssuedLink { address, expires, mailed_to } =
+        link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
+    let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to };
+    let mut response = (StatusCode::CREATED, to_json(link)).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+/// A new invitation or reset link, as returned to its creator.
+pub(in crate::http) struct IssuedLink {
+    /// `None` if the maker may not see the link.
+    pub(in crate::http) address: Option<Zeroizing<String>>,
+    pub(in crate::http) expires: Wall,
+    pub(in crate::http) mailed_to: Option<String>,
+}
+
+/// Creates a link with which a user sets a password. The link grants access to the account, so the help desk sees it
+/// only if it cannot be emailed.
+pub(in crate::http) async fn link_for(
+    app: &App,
+    admin: Admin,
+    user: &str,
+    purpose: LinkPurpose,
+    by_mail: bool,
+) -> Result<IssuedLink, ApiError> {
+    let actor = admin.0.clone();
+    let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };
+    let subject = question().subject();
+    let (link, _) = change(app, admin.clone(), question(), &Wait::default()).await?;
+    let link = link.ok_or(LoginFault::NotReady)?;
+    let is_helper = match &actor {
+        Actor::ApiToken(token) => token.check(Permission::Change).is_err(),
+        other => other.user().is_some_and(|maker| !app.handle.view().is_admin(maker)),
+    };
+    let email = app.address_for_links(user);
+    let unsent = if by_mail && email.is_some() { InvitationDelivery::Failed } else { InvitationDelivery::Link };
+    let mailed_to = match email {
+        Some(email) if is_helper => {
+            let sent = app.mail_help_desk_link(question(), &email).await;
+            sent.inspect_err(|error| app.note_refusal(&actor, MakeLink::NAME, subject.clone(), &error.message))?;
+            Some(email)
+        }
+        // An administrator sees the link in any case, and can hand it over if the mail is not sent.
+        Some(email) if by_mail => app.mail_link(question(), &email).await.ok().map(|()| email),
+        Some(_) | None => None,
+    };
+    let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
+    if purpose == LinkPurpose::Invitation {
+        let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { unsent };
+        let record = RecordInvitation { like: question(), address: mailed_to.clone(), delivery };
+        // The link is valid without its record.
+        if let Err(error) = change(app, admin, record, &Wait::default()).await {
+            tracing::warn!(error = error.message, "could not add an invitation to the pending invitations");
+        }
+    }
+    Ok(IssuedLink { address, expires: link.expires, mailed_to })
+}
+
+async fn join(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams((user, group)): PathParams<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let user = resolve_user(&app, user);
+    let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: true };
+    let (receipt, warning) = change_rights(&app, admin, question, &user, &wait).await?;
+    Ok(receipt_response(&receipt, &wait, warning))
+}
+
+async fn leave(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams((user, group)): PathParams<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let user = resolve_user(&app, user);
+    let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: false };
+    reduce_access(&app, admin, question, &user, &wait.or_brief()).await
+}
+
+/// Applies a change that reduces a user's access. The response warns if no administrator remains.
+async fn reduce_access<Q>(app: &App, admin: Admin, question: Q, user: &str, wait: &Wait) -> Result<Response, ApiError>
+where
+    Q: Question<Answer = Result<(), Refusal>>,
+{
+    let (receipt, warning) = change_rights(app, admin, question, user, wait).await?;
+    Ok(receipt_response(&receipt, wait, warning))
+}
+
+/// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator
+/// or gave a role to exposed credentials.
+async fn change_rights<Q>(
+    app: &App,
+    admin: Admin,
+    question: Q,
+    user: &str,
+    wait: &Wait,
+) -> Result<(Receipt, Option<String>), ApiError>
+where
+    Q: Question<Answer = Result<(), Refusal>>,
+{
+    let administers =
+        |view: &View, name: &str| view.is_admin(name) && view.user(name).is_some_and(|user| !user.is_disabled);
+    let rank = |view: &View| (view.is_admin(user), view.is_helper(user));
+    let former_rank = rank(&app.handle.view());
+    let was_admin = administers(&app.handle.view(), user);
+    let ((), receipt) = change(app, admin, question, wait).await?;
+    let view = app.handle.view();
+    if rank(&view) > former_rank && view.exposure(user).is_some_and(|exposure| exposure.has_credential()) {
+        let warning = format!(
+            "the help desk or a restricted API token could have chosen this user's credentials. Review the linked \
+             accounts, and run `symbolon user reset-factors` and `symbolon user reset` for {user}"
+        );
+        return Ok((receipt, Some(warning)));
+    }
+    // The search reads all users, so it runs only if the changed user has stopped being an administrator.
+    let is_demoted = was_admin && !administers(&view, user);
+    let warning = (is_demoted && !view.all::<Profile>("").any(|(name, _)| administers(&view, name))).then(|| {
+        format!(
+            "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
+             symbolon user add NAME --group {}",
+            view.admin_group()
+        )
+    });
+    Ok((receipt, warning))
+}

@@ -1,0 +1,55 @@
+//! Connects the LDAP server to the parts of the node that it shares with the HTTP interface.
+
+mod binds;
+
+use std::sync::Arc;
+
+use symbolon_core::state::{Client, View};
+use symbolon_server_base::ldap::Backend;
+
+use self::binds::Binds;
+use crate::http::middleware::routing::Routes;
+use crate::http::{App, Responder, ops};
+use crate::recipes::Values;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+}
+
+/// The values for an app's settings that only a node knows: `urls` has the URLs of all members that serve LDAP, ordered
+/// by node name and separated by spaces. `acme` is present if nodes may present a public certificate instead of their own.
+pub(super) fn facts(app: &App, view: &View, _id: &str, _client: &Client) -> Values {
+    let peers = view.pinned.keys().filter_map(|peer| view.nodes.get(peer));
+    let peers = peers.map(|record| (&*record.name, &*record.ldap_url));
+    let mut members: Vec<(&str, &str)> = peers.chain([(&*view.identity.name, &*view.config.ldap_url)]).collect();
+    members.sort_unstable();
+    let mut urls = Vec::new();
+    for (_, url) in members {
+        // A peer's URL is copied into configuration files and commands.
+        let is_plain = url.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:/[]".contains(&byte));
+        if !url.is_empty() && is_plain && !urls.contains(&url) {
+            urls.push(url);
+        }
+    }
+    let mut facts = Values::from([("urls".to_owned(), urls.join(" "))]);
+    if ops::acme(app).is_some_and(|acme| acme.settings.acme.enabled) {
+        facts.insert("acme".to_owned(), true.to_string());
+    }
+    facts
+}
+
+impl Responder {
+    /// The backend of the node's LDAP server.
+    pub fn ldap_backend(&self) -> Backend {
+        let app = &self.app;
+        Backend {
+            handle: app.handle.clone(),
+            clock: app.clock.clone(),
+            meters: app.meters.clone(),
+            blocking_pool: app.blocking_pool.clone(),
+            callers: app.callers.clone(),
+            tls: app.tls.clone(),
+            authenticator: Arc::new(Binds::new(app.clone())),
+        }
+    }
+}

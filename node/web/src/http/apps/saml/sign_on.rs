@@ -1,0 +1,182 @@
+//! The endpoints at which browsers sign in to SAML apps.
+
+use std::net::SocketAddr;
+
+use axum::extract::{ConnectInfo, RawQuery, Request};
+use axum::response::Response;
+use hyper::{HeaderMap, StatusCode};
+use symbolon_core::apps::saml::{AcceptRequest, NameIdSource, SignOn, SignOnStep, UnsignedResponse};
+use symbolon_core::config::MAX_SAML_REQUEST_BYTES;
+use symbolon_core::oauth::Authorization;
+use symbolon_core::request::{Actor, Question};
+use symbolon_core::state::Client;
+use symbolon_core::uri;
+
+use crate::http::login::pending;
+use crate::http::login::session::cookie_of;
+use crate::http::login::sign_in_pages::{retry_page, return_to_app};
+use crate::http::middleware::read::{self, BodyError, FormFields, PathParams};
+use crate::http::pages::PageContext;
+use crate::http::pages::problem::{problem_page, unavailable_page};
+use crate::http::pages::response::see_other;
+use crate::saml::{Binding, ParseError, parse_request};
+
+/// Leaves room for Base64, percent-encoding and the `RelayState`.
+const MAX_FORM_BYTES: usize = 2 * MAX_SAML_REQUEST_BYTES;
+const SIGN_INS: &str = "symbolon_saml_sign_ins_total";
+
+/// One request from a browser for one app.
+struct SignOnRequest {
+    app: PageContext,
+    actor: Actor,
+    id: String,
+}
+
+/// The HTTP-Redirect binding.
+pub(super) async fn by_redirect(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    PathParams(id): PathParams,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visit = SignOnRequest::new(app, peer, id);
+    match visit.accept(query.unwrap_or_default().as_bytes(), Some(Binding::Redirect)).await {
+        Ok(query) => visit.sign_on(query, &headers).await,
+        Err(rejection) => *rejection,
+    }
+}
+
+/// The HTTP-POST binding. Browsers send no `SameSite=Lax` cookie with a form from another site, so this continues with
+/// a `GET` request.
+pub(super) async fn by_post(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    PathParams(id): PathParams,
+    request: Request,
+) -> Response {
+    let visit = SignOnRequest::new(app, peer, id);
+    let form = match read::body(request.into_body(), MAX_FORM_BYTES).await {
+        Ok(form) => form,
+        Err(BodyError::TooLarge) => return visit.reject(ParseError::TooLarge),
+        Err(_) => return visit.reject(ParseError::Encoding),
+    };
+    match visit.accept(&form, Some(Binding::Post)).await {
+        Ok(query) => see_other(&visit.app.site().at(&format!("/saml/{}/continue?{query}", uri::encode(&visit.id)))),
+        Err(rejection) => *rejection,
+    }
+}
+
+/// An IdP-initiated sign-in.
+pub(super) async fn unsolicited(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    PathParams(id): PathParams,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visit = SignOnRequest::new(app, peer, id);
+    match visit.accept(query.unwrap_or_default().as_bytes(), None).await {
+        Ok(query) => visit.sign_on(query, &headers).await,
+        Err(rejection) => *rejection,
+    }
+}
+
+/// Continues after the sign-in pages, or after the HTTP-POST binding.
+pub(super) async fn resume(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    PathParams(id): PathParams,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    SignOnRequest::new(app, peer, id).sign_on(query.unwrap_or_default(), &headers).await
+}
+
+impl SignOnRequest {
+    fn new(app: PageContext, peer: SocketAddr, id: String) -> SignOnRequest {
+        SignOnRequest { app, actor: Actor::Anonymous(peer.ip().to_string()), id }
+    }
+
+    /// Validates the parameters, and returns the query of the sign-in. Without a binding, there is no `AuthnRequest`.
+    async fn accept(&self, parameters: &[u8], binding: Option<Binding>) -> Result<String, Box<Response>> {
+        let fields = FormFields::parse(parameters).map_err(|_| self.reject(ParseError::Encoding))?;
+        let parse = |binding| match fields.all("SAMLRequest").collect::<Vec<_>>()[..] {
+            [encoded] => parse_request(encoded, binding),
+            _ => Err(ParseError::Encoding),
+        };
+        let request = binding.map(parse).transpose().map_err(|error| self.reject(error))?;
+        let relay_state = fields.get("RelayState").map(str::to_owned);
+        let question = AcceptRequest { app: self.id.clone(), request, relay_state };
+        match self.app.ask(self.actor.clone(), question, None).await {
+            Ok((answer, _)) => answer.map_err(|answer| self.page(&answer).into()),
+            // Reloading by itself would turn a form into a request without parameters.
+            Err(unavailable) => Err(unavailable_page(&self.app, &unavailable.to_string()).into()),
+        }
+    }
+
+    async fn sign_on(&self, query: String, headers: &HeaderMap) -> Response {
+        let app = &self.app;
+        let question = SignOn { app: self.id.clone(), query, cookie: cookie_of(app, headers) };
+        match app.ask(self.actor.clone(), question, None).await {
+            Ok((SignOnStep::Respond(response), _)) => self.respond(*response).await,
+            Ok((SignOnStep::Page(answer), _)) => self.page(&answer),
+            Ok((SignOnStep::NoNameId { app: name, user, source }, _)) => {
+                let text = &app.text.saml;
+                let why = "the user lacks the value that the app's saml_name_id requires";
+                self.deny(&user, why);
+                let lead = match source {
+                    NameIdSource::Email => text.needs_email(&name, app.site().at("/ui/account")),
+                    NameIdSource::Claim => text.needs_identifier(&name),
+                    NameIdSource::Sub | NameIdSource::Username => text.needs_username(&name),
+                };
+                problem_page(app, StatusCode::FORBIDDEN, app.text.barred.headline(&name), lead)
+            }
+            Err(unavailable) => retry_page(app, &unavailable.to_string()),
+        }
+    }
+
+    async fn respond(&self, response: UnsignedResponse) -> Response {
+        let (app, status, user) = (&self.app, response.status, response.user.clone());
+        let form = app.signing_queue.sign(true, || response.sign(&app.crypto)).await;
+        if let Authorization::Post { .. } = form {
+            self.count(status.name());
+            if let Some(problem) = status.problem() {
+                app.note_rejected_request(&self.actor, &self.id, problem.to_owned());
+            }
+            if let Some(user) = user {
+                app.note(&Actor::User(user), SignOn::NAME, self.id.clone());
+            }
+        }
+        self.page(&form)
+    }
+
+    fn page(&self, answer: &Authorization) -> Response {
+        let app = &self.app;
+        match answer {
+            Authorization::SignIn { request, .. } => return pending::sign_in_first(app, request),
+            Authorization::NotNow(why) => return retry_page(app, why),
+            Authorization::Barred(denied) => self.deny(&denied.user, denied.why.name()),
+            Authorization::Broken { problem, .. } => {
+                self.count("invalid_request");
+                app.note_rejected_request(&self.actor, &self.id, (*problem).to_owned());
+            }
+            _ => {}
+        }
+        return_to_app(app, answer)
+    }
+
+    fn reject(&self, error: ParseError) -> Response {
+        let app = self.app.handle.view().get::<Client>(&self.id).map(|client| client.name.clone());
+        self.page(&Authorization::Broken { app, problem: error.message(), received: String::new() })
+    }
+
+    fn deny(&self, user: &str, why: &str) {
+        self.count("denied");
+        self.app.note_refusal(&Actor::User(user.to_owned()), SignOn::NAME, self.id.clone(), why);
+    }
+
+    fn count(&self, outcome: &'static str) {
+        self.app.meters.count(SIGN_INS, [("outcome", outcome)]).increment(1);
+    }
+}

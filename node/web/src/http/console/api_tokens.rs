@@ -1,0 +1,255 @@
+//! The pages that list, create, revoke and transfer API tokens.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_api::api_tokens::NewApiToken;
+use symbolon_core::admin::{RevokeApiToken, TransferApiToken};
+use symbolon_core::request::Actor;
+use symbolon_core::state::{ApiToken, RoleStatus, TokenGrant, TokenRole, TokenStatus, View};
+
+use super::Console;
+use super::confirmation::ConfirmActionPage;
+use super::frame::{Frame, MenuItem};
+use crate::http::admin::token_creation;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::FormBaseline;
+use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::pages::problem::problem_page;
+use crate::http::pages::response::{reject_form, render};
+use crate::i18n::{SafeHtml, Texts};
+
+const LIST: &str = "/ui/settings/tokens";
+const DEFAULT_DAYS: &str = "90";
+const DAY_S: u64 = 24 * 3600;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/settings/tokens", get(list, Need::VIEW))
+        .route("/ui/settings/tokens/new", get(new, Need::VIEW.fresh()).post(create, Need::CHANGE.fresh()))
+        .route("/ui/settings/tokens/{id}/revoke", get(confirm_revocation, Need::VIEW).post(revoke, Need::CHANGE))
+        .route(
+            "/ui/settings/tokens/{id}/transfer",
+            get(choose_owner, Need::VIEW.fresh()).post(transfer, Need::CHANGE.fresh()),
+        )
+}
+
+#[derive(Template)]
+#[template(path = "console/api-tokens/list.html")]
+struct ListPage<'a> {
+    frame: Frame,
+    tokens: Vec<TokenRow<'a>>,
+}
+
+struct TokenRow<'a> {
+    id: &'a str,
+    token: &'a ApiToken,
+    role: SafeHtml<'a>,
+    grants: SafeHtml<'a>,
+    /// The style and the text of the status.
+    badge: (&'static str, SafeHtml<'a>),
+    is_active: bool,
+}
+
+#[derive(Template)]
+#[template(path = "console/api-tokens/new.html")]
+struct NewPage<'a> {
+    frame: Frame,
+    name: &'a str,
+    days: &'a str,
+    roles: Vec<Choice<'a>>,
+    grants: Vec<Choice<'a>>,
+    /// The error message, which starts with the name of its field if it has one.
+    problem: String,
+}
+
+/// A radio button or a checkbox.
+struct Choice<'a> {
+    value: &'static str,
+    label: SafeHtml<'a>,
+    help: SafeHtml<'a>,
+    is_chosen: bool,
+}
+
+#[derive(Template)]
+#[template(path = "console/api-tokens/created.html")]
+struct CreatedPage<'a> {
+    frame: Frame,
+    name: &'a str,
+    token: &'a str,
+    issuer: String,
+}
+
+#[derive(Template)]
+#[template(path = "console/api-tokens/transfer.html")]
+struct TransferPage<'a> {
+    frame: Frame,
+    id: &'a str,
+    token: ApiToken,
+    owner: &'a str,
+    problem: String,
+}
+
+impl NewPage<'_> {
+    /// The error of a text field. Errors of other fields, and general errors, belong to the field `""`.
+    fn problem_of(&self, field: &str) -> &str {
+        let prefixed = |name: &'static str| Some((name, self.problem.strip_prefix(name)?.strip_prefix(": ")?));
+        let (place, problem) = prefixed("name").or_else(|| prefixed("expires_in")).unwrap_or(("", &self.problem));
+        if place == field { problem } else { "" }
+    }
+}
+
+/// The label and the explanation of a role.
+pub(super) fn role_texts(texts: &Texts, role: TokenRole) -> (SafeHtml<'_>, SafeHtml<'_>) {
+    let text = &texts.api_tokens;
+    match role {
+        TokenRole::Admin => (text.admin(), text.admin_help()),
+        TokenRole::HelpDesk => (text.help_desk(), text.help_desk_help()),
+        TokenRole::ReadOnly => (text.read_only(), text.read_only_help()),
+    }
+}
+
+/// The label and the explanation of a grant.
+pub(super) fn grant_texts(texts: &Texts, grant: TokenGrant) -> (SafeHtml<'_>, SafeHtml<'_>) {
+    let text = &texts.api_tokens;
+    match grant {
+        TokenGrant::Nodes => (text.nodes(), text.nodes_help()),
+        TokenGrant::Settings => (text.settings(), text.settings_help()),
+        TokenGrant::Administrators => (text.administrators(), text.administrators_help()),
+    }
+}
+
+fn row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) -> Option<TokenRow<'a>> {
+    let (texts, status) = (&*console.app.text, view.token_status(id, console.app.now())?);
+    let text = &texts.api_tokens;
+    let badge = match status {
+        TokenStatus::Active if view.token_role_status(id) == RoleStatus::Limited => ("warn", text.limited()),
+        TokenStatus::Active => ("ok", text.active()),
+        TokenStatus::Expired => ("off", text.expired()),
+        TokenStatus::Revoked => ("off", text.revoked()),
+    };
+    let grants = SafeHtml::join(token.grants.iter().map(|grant| grant_texts(texts, *grant).0), ", ");
+    let is_active = status == TokenStatus::Active;
+    Some(TokenRow { id, token, role: role_texts(texts, token.role).0, grants, badge, is_active })
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
+    let view = console.view();
+    let mut tokens: Vec<_> =
+        view.all::<ApiToken>("").filter_map(|(id, token)| row(&console, &view, id, token)).collect();
+    tokens.sort_by_key(|row| (!row.is_active, row.token.name.to_lowercase()));
+    render(&ListPage { frame: console.frame(MenuItem::Settings, &query.unwrap_or_default()), tokens })
+}
+
+/// The form for a new token, with a role and grants selected.
+fn new_page<'a>(console: &'a Console, role: &str, grants: &[&str]) -> NewPage<'a> {
+    let texts = &*console.app.text;
+    let choice = |value, (label, help), is_chosen| Choice { value, label, help, is_chosen };
+    let roles = TokenRole::ALL.map(|one| choice(one.name(), role_texts(texts, one), one.name() == role));
+    let grants = TokenGrant::ALL.map(|one| choice(one.name(), grant_texts(texts, one), grants.contains(&one.name())));
+    let frame = console.frame(MenuItem::Settings, "");
+    NewPage {
+        frame,
+        name: "",
+        days: DEFAULT_DAYS,
+        roles: roles.into(),
+        grants: grants.into(),
+        problem: String::new(),
+    }
+}
+
+async fn new(console: Console) -> Response {
+    render(&new_page(&console, TokenRole::ReadOnly.name(), &[]))
+}
+
+async fn create(console: Console, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let [name, role, days] = ["name", "role", "days"].map(|field| form.get(field).unwrap_or_default().trim());
+    let grants: Vec<&str> =
+        TokenGrant::ALL.map(TokenGrant::name).into_iter().filter(|one| form.get(one).is_some()).collect();
+    let body = NewApiToken {
+        name: name.to_owned(),
+        role: role.to_owned(),
+        grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),
+        // Zero is refused with the same message as any other invalid lifetime.
+        expires_in: Some(days.parse::<u64>().map_or(0, |days| days.saturating_mul(DAY_S))),
+        owner: None,
+    };
+    let created = match token_creation(&console.app, body, Actor::User(console.session.user.clone())) {
+        Ok(question) => console.change(question, &Wait::default()).await.map_err(|error| error.message),
+        Err(refusal) => Err(console.app.text.say(&refusal.to_string()).into_owned()),
+    };
+    Ok(match created {
+        Ok((created, _)) => {
+            let (frame, issuer) = (console.frame(MenuItem::Settings, ""), console.view().config.issuer.clone());
+            render(&CreatedPage { frame, name, token: &created.token, issuer })
+        }
+        Err(problem) => reject_form(&NewPage { name, days, problem, ..new_page(&console, role, &grants) }),
+    })
+}
+
+fn find(console: &Console, id: &str) -> Result<ApiToken, Response> {
+    console.view().get::<ApiToken>(id).cloned().ok_or_else(|| {
+        let (app, text) = (&console.app, &console.app.text.problem);
+        problem_page(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at(LIST)))
+    })
+}
+
+fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
+    let (token, text, site) = (find(console, id)?, &console.app.text.api_tokens, console.app.site());
+    Ok(ConfirmActionPage {
+        warning: None,
+        basis: FormBaseline::default(),
+        frame: console.frame(MenuItem::Settings, ""),
+        headline: text.revoke_question(&token.name),
+        points: vec![text.revoke_lead()],
+        last: console.app.text.person_questions.final_end(),
+        button: text.revoke(),
+        is_final: true,
+        address: site.at(&format!("{LIST}/{id}/revoke")),
+        back: site.at(LIST),
+        problem,
+    })
+}
+
+async fn confirm_revocation(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    Ok(render(&revocation_page(&console, &id, String::new())?))
+}
+
+async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    Ok(match console.change(RevokeApiToken { id: id.clone() }, &Wait::default()).await {
+        Ok(((), receipt)) => console.done(LIST, "token-revoked", &receipt),
+        Err(error) => reject_form(&revocation_page(&console, &id, error.message)?),
+    })
+}
+
+fn transfer_page<'a>(console: &Console, id: &'a str) -> Result<TransferPage<'a>, Response> {
+    let (frame, token) = (console.frame(MenuItem::Settings, ""), find(console, id)?);
+    Ok(TransferPage { frame, id, token, owner: "", problem: String::new() })
+}
+
+async fn choose_owner(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    Ok(render(&transfer_page(&console, &id)?))
+}
+
+async fn transfer(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let typed = form.get("owner").unwrap_or_default().trim();
+    let owner = console.view().find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
+    let question = TransferApiToken { id: id.clone(), owner, by: Actor::User(console.session.user.clone()) };
+    Ok(match console.change(question, &Wait::default()).await {
+        Ok(((), receipt)) => console.done(LIST, "saved", &receipt),
+        Err(error) => {
+            let problem = error.message.trim_start_matches("owner: ").to_owned();
+            reject_form(&TransferPage { owner: typed, problem, ..transfer_page(&console, &id)? })
+        }
+    })
+}
+
+/// The warning that disabling or deleting a user revokes their tokens, if they have any.
+pub(super) fn owner_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
+    let names: Vec<&str> = view.tokens_of(user, console.app.now()).map(|(_, token)| token.name.as_str()).collect();
+    let text = &console.app.text.api_tokens;
+    (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().at(LIST)))
+}

@@ -1,0 +1,77 @@
+//! Deletes an app, with the further clients that its recipe registered.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::Request;
+use axum::response::Response;
+use symbolon_core::admin::{DeleteClient, EditTarget};
+use symbolon_core::state::{Client, View};
+
+use super::launch_url::segment;
+use super::settings::{app_not_found, recipe_of};
+use super::{Console, Frame, MenuItem};
+use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::middleware::read::{self, PathParams};
+use crate::http::pages::response::{reject_form, render};
+use crate::recipes::connect::id_and_prefix;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/delete", get(confirm, Need::VIEW).post(delete, Need::CHANGE))
+}
+
+#[derive(Template)]
+#[template(path = "console/app-delete.html")]
+struct DeletePage<'a> {
+    frame: Frame,
+    app: &'a str,
+    name: &'a str,
+    basis: FormBaseline,
+    typed: &'a str,
+    problem: String,
+}
+
+async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
+    let (frame, app) = (console.frame(MenuItem::Apps, ""), segment(&id));
+    let basis = Snapshot::of_app(client).basis();
+    render(&DeletePage { frame, app: &app, name: &client.name, basis, typed: "", problem: String::new() })
+}
+
+async fn delete(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let snapshot = |view: &View| view.get(&id).map(Snapshot::of_app);
+    let save = |edit| save(&console, &id, edit);
+    Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
+}
+
+async fn save(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+    let Some(client) = edit.view.get::<Client>(id) else { return app_not_found(console) };
+    let typed = edit.form.get("sure").unwrap_or_default().trim();
+    let refused = |problem: String| {
+        let (frame, app) = (console.frame(MenuItem::Apps, ""), segment(id));
+        let basis = Snapshot::of_app(client).basis();
+        reject_form(&DeletePage { frame, app: &app, name: &client.name, basis, typed, problem })
+    };
+    if typed.to_lowercase() != client.name.trim().to_lowercase() {
+        return refused(console.app.text.app_delete.differs(&client.name).plain());
+    }
+    let mut last = None;
+    for id in additional_clients(&edit.view, id, client).into_iter().chain([id.to_owned()]) {
+        match console.save(&edit, DeleteClient { id }).await {
+            Ok(((), receipt)) => last = Some(receipt),
+            Err(error) => return refused(error.message),
+        }
+    }
+    console.done("/ui/apps", "deleted", &last.unwrap_or_default())
+}
+
+/// The additional clients of an app that are currently registered.
+pub(super) fn additional_clients(view: &View, id: &str, client: &Client) -> Vec<String> {
+    let further = recipe_of(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
+    let ids = further.map(|further| id_and_prefix(id, &further.suffix).0);
+    ids.filter(|id| view.get::<Client>(id).is_some()).collect()
+}

@@ -1,0 +1,64 @@
+//! Finds the URL at which people open an app in a browser.
+
+use std::borrow::Cow;
+
+use symbolon_core::state::{AppProtocol, Client};
+use symbolon_core::uri;
+use symbolon_server_base::formats::urls;
+use symbolon_server_base::net::dial::Target;
+
+use crate::recipes::known;
+
+/// The page of an app where a sign-in begins, or else its home page. `None` if a browser cannot open the app.
+pub(in crate::http::console) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<String> {
+    if client.protocol() != AppProtocol::OpenId {
+        return client.launch_url(id, issuer);
+    }
+    if let Some(begin) = client.initiate_login_uri.as_deref().filter(|begin| is_http_url(begin)) {
+        // The app needs the issuer to start the sign-in (OpenID Connect Core, section 4).
+        let issuer = serde_urlencoded::to_string([("iss", issuer)]).ok()?;
+        return Some(uri::with_query(begin, &issuer));
+    }
+    if let Some(home) = client.client_uri.as_deref().filter(|home| is_http_url(home)) {
+        return Some(home.to_owned());
+    }
+    let address = by_recipe(client).or_else(|| origin(client))?;
+    // `localhost` leads each person to their own machine, so use it only if the issuer is on loopback too.
+    (is_loopback(issuer) || !is_loopback(&address)).then_some(address)
+}
+
+/// The address entered when the app was connected, with the sign-in path from its recipe.
+fn by_recipe(client: &Client) -> Option<String> {
+    let chosen = client.recipe.as_ref()?;
+    let address = chosen.get("address")?.split_whitespace().next().filter(|address| is_http_url(address))?;
+    let start = chosen.get("recipe").and_then(|name| known(name)?.start_at(address, chosen));
+    Some(start.unwrap_or_else(|| address.to_owned()))
+}
+
+/// The origin of the app's first redirect URI.
+fn origin(client: &Client) -> Option<String> {
+    let back = client.redirect_uris.iter().find(|back| is_http_url(back))?;
+    Some(urls::origin_as_written(back)? + "/")
+}
+
+fn is_http_url(address: &str) -> bool {
+    address.starts_with("https://") || address.starts_with("http://")
+}
+
+pub(in crate::http::console) fn is_loopback(address: &str) -> bool {
+    Target::parse(address).is_ok_and(|target| target.is_loopback())
+}
+
+/// The host and port of an address, for display.
+pub(super) fn display_host(address: &str) -> &str {
+    uri::authority(address)
+}
+
+/// Encodes a client id as a path segment. Ids that were chosen by hand may contain any character.
+pub(super) fn segment(id: &str) -> Cow<'_, str> {
+    match id {
+        // Unescaped, `new` would be the path of the page for new apps.
+        "new" => "%6Eew".into(),
+        other => uri::encode(other).into(),
+    }
+}

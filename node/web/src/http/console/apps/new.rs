@@ -1,0 +1,461 @@
+//! The console pages that register an app, from a recipe or as one of a few generic kinds. They register the same
+//! clients as `symbolon app add`.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Map, Value, json};
+use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, new_client};
+use symbolon_core::request::{Receipt, Refusal};
+use symbolon_core::state::{Claimant, Client, Group, Namespace};
+use zeroize::Zeroizing;
+
+use super::access::{AccessSummary, names};
+use super::protocol_new::ProtocolChoice;
+use super::settings::{Occasion, SettingsSource, common_values, saved_query, show};
+use super::verification::Verification;
+use super::{AppIcon, AppKind, Console, Frame, MenuItem};
+use crate::http::ApiError;
+use crate::http::console::parameter;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
+use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::pages::app_logos;
+use crate::http::pages::response::{reject_form, render};
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::connect::{ConnectRequest, id_and_prefix, origin, slug, with_defaults};
+use crate::recipes::{Addresses, Recipe, Values, all_known, known};
+
+/// The recipe name in the URL for an app without a recipe.
+const NO_RECIPE: &str = "none";
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/new", get(choose, Need::VIEW).post(connect, Need::CHANGE))
+}
+
+/// The page that lists the apps for which a recipe exists.
+#[derive(Template)]
+#[template(path = "console/app-new.html")]
+struct ChoicePage<'a> {
+    frame: Frame,
+    typed: &'a str,
+    recipes: Vec<(&'a str, Recipe)>,
+    /// The matching recipes of other protocols.
+    others: Vec<ProtocolChoice>,
+}
+
+impl ChoicePage<'_> {
+    fn icon(&self, name: &str, recipe: &Recipe) -> AppIcon {
+        AppIcon::new(app_logos::recipe_url(&self.frame.root, name), &recipe.title)
+    }
+
+    fn verification(&self, recipe: &Recipe) -> Verification {
+        Verification::of(&self.frame.text, recipe)
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/app-connect.html")]
+struct RecipePage<'a> {
+    frame: Frame,
+    recipe: &'a Recipe,
+    /// The name of the recipe.
+    known_as: &'a str,
+    /// The recipe's additional inputs.
+    asked: Vec<RecipeInput<'a>>,
+    typed: NewAppForm<'a>,
+}
+
+impl RecipePage<'_> {
+    fn verification(&self) -> Verification {
+        Verification::of(&self.frame.text, self.recipe)
+    }
+}
+
+/// A value that can be chosen: the answer to a question of the recipe, or the group of a role.
+struct RecipeInput<'a> {
+    field: String,
+    label: SafeHtml<'a>,
+    first: &'a str,
+    help: SafeHtml<'a>,
+}
+
+#[derive(Template)]
+#[template(path = "console/app-other.html")]
+struct GenericAppPage<'a> {
+    frame: Frame,
+    typed: NewAppForm<'a>,
+}
+
+/// The form for a new app, with the submitted values and their errors.
+pub(super) struct NewAppForm<'a> {
+    pub(super) form: &'a FormFields,
+    pub(super) problems: FieldErrors,
+}
+
+/// Error messages by form field. An error that belongs to no field has the empty name.
+#[derive(Default)]
+pub(super) struct FieldErrors(BTreeMap<String, String>);
+
+impl FieldErrors {
+    /// A field with its problem.
+    pub(super) fn one(field: &str, problem: impl ToString) -> FieldErrors {
+        FieldErrors(BTreeMap::from([(field.to_owned(), problem.to_string())]))
+    }
+
+    pub(super) fn of(&self, field: &str) -> &str {
+        self.0.get(field).map_or("", String::as_str)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Translates the messages that are still in English.
+    pub(super) fn translated(self, text: &Texts) -> FieldErrors {
+        FieldErrors(self.0.into_iter().map(|(field, problem)| (field, text.say(&problem).into_owned())).collect())
+    }
+
+    fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
+        self.0.insert(field.into(), problem.to_string());
+    }
+
+    /// Assigns an error to the field that its message names first, if that is one of `fields`.
+    pub(super) fn of_error(message: &str, fields: &[(&str, &str)]) -> FieldErrors {
+        let named = message.split_once(": ").and_then(|(name, problem)| {
+            let name = name.split(['[', '.']).next().unwrap_or(name);
+            let (_, field) = fields.iter().find(|(known, _)| *known == name)?;
+            Some(((*field).to_owned(), problem.to_owned()))
+        });
+        FieldErrors(BTreeMap::from([named.unwrap_or_else(|| (String::new(), message.to_owned()))]))
+    }
+}
+
+impl NewAppForm<'_> {
+    /// Whether the form holds unsaved input from before the administrator signed in again.
+    pub(super) fn is_unsaved(&self) -> bool {
+        self.problems.is_empty() && !self.form.is_empty()
+    }
+
+    /// The submitted value of a field, or its initial value if none was submitted.
+    pub(super) fn value<'a>(&'a self, field: &str, first: &'a str) -> &'a str {
+        self.form.get(field).unwrap_or(first)
+    }
+}
+
+/// Shows the recipes, or the form for the one that was chosen. The next page shows a secret, so this requires a fresh
+/// sign-in.
+async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let typed = parameter(&query, "q").unwrap_or_default();
+    let Some(chosen) = parameter(&query, "recipe") else {
+        let frame = console.frame(MenuItem::Apps, &query);
+        let text = &console.app.text;
+        let mut others = ProtocolChoice::recipes();
+        others.retain(|choice| {
+            is_match(&typed, choice.title(), [&choice.about(text), &choice.kind().label(text).plain()])
+        });
+        return render(&ChoicePage { frame, typed: &typed, recipes: matching(text, &typed), others });
+    };
+    if let Err(sign_in) = console.require_recent_sign_in() {
+        return sign_in;
+    }
+    // Restore the input from before the administrator signed in again.
+    let filled = parameter(&query, SAVED_FORM_PARAM)
+        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
+        .unwrap_or_default();
+    form(&console, &chosen, NewAppForm { form: &filled, problems: FieldErrors::default() })
+}
+
+/// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
+fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
+    let is_meant = |name: &str, recipe: &Recipe| is_match(typed, &recipe.title, [name, &recipe.about]);
+    let all = all_known().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
+    let mut found: Vec<_> = all.filter(|(name, recipe)| is_meant(name, recipe)).collect();
+    found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
+    found
+}
+
+/// Whether the title, or a word in it or in the other texts, starts with `typed`.
+fn is_match(typed: &str, title: &str, others: [&str; 2]) -> bool {
+    let typed = typed.trim().to_lowercase();
+    let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
+    title.to_lowercase().starts_with(&typed) || begins(title) || others.into_iter().any(begins)
+}
+
+fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
+    let (frame, has_errors) = (console.frame(MenuItem::Apps, ""), !typed.problems.is_empty());
+    match known(chosen) {
+        Some(recipe) => {
+            let recipe = &recipe.localized(&console.app.text);
+            let asked = recipe_inputs(&console.app.text, recipe);
+            form_response(&RecipePage { frame, recipe, known_as: chosen, asked, typed }, has_errors)
+        }
+        None => form_response(&GenericAppPage { frame, typed }, has_errors),
+    }
+}
+
+/// The values that the recipe lets people choose. Group names that are fixed by the app are left out.
+fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>> {
+    let questions = recipe.ask.iter().map(|(name, ask)| RecipeInput {
+        field: format!("chosen-{name}"),
+        label: SafeHtml::escape(name),
+        first: ask.default.as_deref().unwrap_or_default(),
+        help: SafeHtml::with_code(&ask.about),
+    });
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| RecipeInput {
+        field: format!("chosen-{}", role.name),
+        label: text.new_app.group_of(&role.name),
+        first: &role.group,
+        help: text.new_app.group_help(&role.about),
+    });
+    questions.chain(roles).collect()
+}
+
+pub(super) fn form_response(page: &impl Template, has_errors: bool) -> Response {
+    if has_errors { reject_form(page) } else { render(page) }
+}
+
+async fn connect(console: Console, request: Request) -> Result<Response, ApiError> {
+    let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
+    let form_sent = FormFields::parse(&body)?;
+    let chosen = form_sent.get("recipe").filter(|name| known(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
+    if let Err(sign_in) = require_recent_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
+        return Ok(sign_in);
+    }
+    let connected = match known(&chosen) {
+        Some(recipe) => register_from_recipe(&console, &chosen, recipe, &form_sent).await,
+        None => register_generic(&console, &form_sent).await,
+    };
+    Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
+}
+
+/// Registers an app as its recipe says, and makes the groups of its roles.
+async fn register_from_recipe(
+    console: &Console,
+    name: &str,
+    recipe: &'static Recipe,
+    form: &FormFields,
+) -> Result<Response, FieldErrors> {
+    let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
+    let chosen = with_existing_groups(console, recipe, chosen)?;
+    let title = form.get("name").unwrap_or(&recipe.title);
+    let id = if title == recipe.title { name.to_owned() } else { slug(title) };
+    let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(console, form)).collect();
+    let wanted = ConnectRequest { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
+    let mut values = common_values(&console.app, &wanted.addresses);
+    values.extend(wanted.chosen.clone());
+    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::of_error(&problem, &[]))?;
+    let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
+    // A recipe with several clients is registered whole, or not at all.
+    check_ids_unused(console, &ids)?;
+    let wait = Wait::from_form(form.get("wait"));
+    let mut last = Receipt::default();
+    for (suffix, profile) in profiles {
+        let (id, dot) = id_and_prefix(&wanted.id, &suffix);
+        let (secret, receipt) = register(console, &id, profile, &wait).await?;
+        values.insert(format!("{dot}id"), id);
+        values.extend(secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
+        last = receipt;
+    }
+    for (group, fields) in wanted.groups() {
+        last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
+    }
+    last = make_groups(console, form, &wait).await?.unwrap_or(last);
+    Ok(connected_page(console, &wanted.id, form, values, &last))
+}
+
+/// Spells the groups of a recipe's roles as the app will receive them, and checks that the missing ones can be created.
+fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) -> Result<Values, FieldErrors> {
+    let view = console.view();
+    for role in &recipe.role {
+        let Some(group) = chosen.get_mut(&role.name) else { continue };
+        if !role.fixed {
+            *group = view.resolve_group(group).to_owned();
+        }
+        if view.get::<Group>(group).is_none() {
+            let by = if role.fixed { Claimant::Automation } else { Claimant::Administrator };
+            let claimed = view.claim_name(Namespace::Groups, group, by);
+            claimed.map_err(|fault| FieldErrors::one("", Refusal::from(fault)))?;
+        }
+    }
+    Ok(chosen)
+}
+
+/// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
+/// stays in force.
+pub(super) fn rule(console: &Console, form: &FormFields) -> Map<String, Value> {
+    let (view, typed) = (console.view(), names(form.get("for").unwrap_or_default()));
+    let groups = Vec::from_iter(typed.into_iter().map(|group| view.resolve_group(group)));
+    Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
+}
+
+/// The recipe's default access rule, as a field of the app's profile. It never replaces the groups of a deleted app
+/// with this id, and is left out while an older node would make the registration fail.
+fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &Values) -> Option<(String, Value)> {
+    let view = console.view();
+    let applies = AccessSummary::of(&view, id).for_groups().is_none() && view.older_members().is_empty();
+    recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
+}
+
+/// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
+pub(super) async fn make_groups(
+    console: &Console,
+    form: &FormFields,
+    wait: &Wait,
+) -> Result<Option<Receipt>, FieldErrors> {
+    let mut last = None;
+    for group in names(form.get("for").unwrap_or_default()) {
+        let view = console.view();
+        // The app is already registered, so an ambiguous name stays undefined, which its access page shows.
+        let claimed = view.claim_name(Namespace::Groups, group, Claimant::Administrator);
+        if claimed.is_ok() {
+            last = make_group(console, group, json!({}), wait).await?.or(last);
+        }
+    }
+    Ok(last)
+}
+
+/// Creates a group, or updates its fields. Returns the receipt if the group is new.
+async fn make_group(
+    console: &Console,
+    group: &str,
+    fields: Value,
+    wait: &Wait,
+) -> Result<Option<Receipt>, FieldErrors> {
+    let exists = console.view().get::<Group>(group).is_some();
+    let result = console.change(EditGroup { name: group.to_owned(), fields }, wait).await;
+    let (_, receipt) = result.map_err(|error| FieldErrors::of_error(&error.message, &[]))?;
+    Ok((!exists).then_some(receipt))
+}
+
+/// Registers an app without a recipe, with the usual settings for its kind.
+async fn register_generic(console: &Console, form: &FormFields) -> Result<Response, FieldErrors> {
+    let text = &console.app.text.new_app;
+    let kind = form
+        .get("kind")
+        .and_then(AppKind::parse)
+        .filter(|kind| AppKind::OAUTH.contains(kind))
+        .unwrap_or(AppKind::Web);
+    let mut problems = FieldErrors::default();
+    let name = form.get("name").unwrap_or_default();
+    if slug(name).is_empty() {
+        problems.add("name", text.no_name().plain());
+    }
+    let uris: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
+    let redirects = matches!(kind, AppKind::Web | AppKind::Public);
+    if redirects && uris.is_empty() {
+        problems.add("redirect_uris", text.no_way_back().plain());
+    }
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    let mut profile = Map::from_iter([("client_name".to_owned(), json!(name))]);
+    if redirects {
+        profile.insert("redirect_uris".into(), json!(uris));
+    }
+    if matches!(kind, AppKind::Public | AppKind::Device) {
+        profile.insert("token_endpoint_auth_method".into(), json!("none"));
+    }
+    match kind {
+        AppKind::Service => drop(profile.insert("grant_types".into(), json!(["client_credentials"]))),
+        AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
+        AppKind::Web | AppKind::Public | AppKind::Protocol(_) => {}
+    }
+    profile.extend(rule(console, form));
+    let (id, wait) = (slug(name), Wait::from_form(form.get("wait")));
+    let mut values = common_values(&console.app, &[]);
+    with_defaults(&mut profile, &values);
+    check_ids_unused(console, std::slice::from_ref(&id))?;
+    let (secret, receipt) = register(console, &id, profile, &wait).await?;
+    let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
+    values.insert("id".into(), id.clone());
+    values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
+    Ok(connected_page(console, &id, form, values, &receipt))
+}
+
+/// The page with the settings of an app that was just registered.
+pub(super) fn connected_page(
+    console: &Console,
+    id: &str,
+    form: &FormFields,
+    values: Values,
+    receipt: &Receipt,
+) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(id) else { return super::settings::app_not_found(console) };
+    let has_inherited_rule = rule(console, form).is_empty()
+        && !view.app_rules(id).is_empty()
+        && !AccessSummary::of(&view, id).is_recipe_default();
+    let shown =
+        SettingsSource { id, client, values, occasion: Occasion::Connected, notes: Vec::new(), has_inherited_rule };
+    show(console, &view, shown, &saved_query(&view, receipt))
+}
+
+/// Reads from the form the URLs at which users open the app.
+fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, FieldErrors> {
+    let mut problems = FieldErrors::default();
+    let typed = form.get("address").unwrap_or_default().split_whitespace();
+    let addresses: Result<Vec<String>, String> = typed.map(origin).collect();
+    match addresses {
+        Ok(addresses) if recipe.addresses.takes(addresses.len()) => return Ok(addresses),
+        Ok(_) if recipe.addresses == Addresses::None => return Ok(Vec::new()),
+        Ok(_) => problems.add("address", console.app.text.new_app.no_address(&recipe.title).plain()),
+        Err(problem) => problems.add("address", problem),
+    }
+    Err(problems)
+}
+
+/// Reads the values chosen for a recipe's roles and questions from the form.
+fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, FieldErrors> {
+    let (mut chosen, mut problems) = (recipe.default_values(), FieldErrors::default());
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
+    for name in roles.chain(recipe.ask.keys()) {
+        let typed = form.get(&format!("chosen-{name}")).map(str::trim).filter(|typed| !typed.is_empty());
+        chosen.extend(typed.map(|typed| (name.clone(), typed.to_owned())));
+        if !chosen.contains_key(name) {
+            problems.add(format!("chosen-{name}"), console.app.text.new_app.needed().plain());
+        }
+    }
+    if problems.is_empty() { Ok(chosen) } else { Err(problems) }
+}
+
+pub(super) fn check_ids_unused(console: &Console, ids: &[String]) -> Result<(), FieldErrors> {
+    let view = console.view();
+    let Some(taken) = ids.iter().find(|id| view.get::<Client>(id).is_some()) else { return Ok(()) };
+    let mut problems = FieldErrors::default();
+    problems.add("name", console.app.text.new_app.exists(taken).plain());
+    Err(problems)
+}
+
+/// Registers an OAuth client, and assigns an error to its form field.
+async fn register(
+    console: &Console,
+    id: &str,
+    profile: Map<String, Value>,
+    wait: &Wait,
+) -> Result<(Option<Zeroizing<String>>, Receipt), FieldErrors> {
+    let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
+    create(console, id, profile, wait).await.map_err(|message| FieldErrors::of_error(&message, &fields))
+}
+
+/// Registers a client in the same way as `POST /api/admin/clients`.
+pub(super) async fn create(
+    console: &Console,
+    id: &str,
+    mut profile: Map<String, Value>,
+    wait: &Wait,
+) -> Result<(Option<Zeroizing<String>>, Receipt), String> {
+    profile.insert("client_id".into(), json!(id));
+    let mut profile = Value::Object(profile);
+    let question =
+        ClientOptions::take(&mut profile).and_then(|given| Ok(CreateClientWithOptions(new_client(&profile)?, given)));
+    let result = match question.map_err(|wrong| ApiError::from(Refusal::from(wrong))) {
+        Ok(question) => console.change(question, wait).await,
+        Err(error) => Err(error),
+    };
+    let (NewClientCredentials { secret, .. }, receipt) = result.map_err(|error| error.message)?;
+    Ok((secret, receipt))
+}

@@ -1,0 +1,51 @@
+//! Whether a recipe was tested against the real app, or only written from the app's documentation.
+
+use symbolon_core::time::Wall;
+use symbolon_server_base::formats::date::parse_midnight_s;
+
+use crate::http::account::format_date;
+use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::Recipe;
+
+/// The app version and the day of the recipe's last successful test, from its field `tried`.
+fn last_test(recipe: &Recipe) -> Option<(&str, Wall)> {
+    let (version, date) = recipe.tried.rsplit_once(", ")?;
+    let midnight_s = u64::try_from(parse_midnight_s(date).ok()?).ok()?;
+    Some((version, Wall(midnight_s * 1000)))
+}
+
+/// How a recipe was verified, in words.
+pub(super) struct Verification {
+    pub(super) is_tested: bool,
+    /// A short label for the catalog.
+    pub(super) label: SafeHtml<'static>,
+    /// A sentence for the pages of the app. Its link opens another tab, because a secret may be on the page.
+    pub(super) sentence: SafeHtml<'static>,
+}
+
+impl Verification {
+    pub(super) fn of(texts: &Texts, recipe: &Recipe) -> Verification {
+        let (text, test) = (&texts.recipe_test, last_test(recipe));
+        let guide = recipe.guide.first().map_or("", String::as_str);
+        let (label, sentence) = match test.map(|(version, at)| (version, format_date(texts, at))) {
+            Some((version, date)) => (text.tested(version, &date), text.tested_lead(&recipe.title, version, &date)),
+            None => (text.untested(), text.untested_lead(&recipe.title, guide)),
+        };
+        Verification { is_tested: test.is_some(), label: label.into_owned(), sentence: sentence.in_new_tab() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::recipes::all_known;
+
+    #[test]
+    fn every_built_in_recipe_has_a_readable_test_or_a_guide_to_link_to() {
+        for (name, recipe) in all_known() {
+            match recipe.tried.as_str() {
+                "" => assert!(recipe.guide.first().is_some_and(|url| url.starts_with("https://")), "{name}"),
+                tried => assert!(super::last_test(recipe).is_some(), "{name}: {tried:?} is not `VERSION, DATE`"),
+            }
+        }
+    }
+}

@@ -1,0 +1,320 @@
+//! The audit log of all nodes, as `symbolon audit` prints it. The filter is in the query string.
+
+use std::ops::RangeInclusive;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::{IntoResponse, Response};
+use hyper::{HeaderMap, StatusCode};
+use serde_json::Value;
+use symbolon_api::audit::{AuditGap, GapKind};
+use symbolon_core::time::Wall;
+use symbolon_server_base::formats::date::{DateError, Zone, iso_date, time_of_day};
+
+use super::audit_format::{AuditFormatter, AuditRow};
+use super::frame::{Frame, MenuItem};
+use super::users::why::find_app;
+use super::users::{UserMatch, match_user};
+use super::{Console, browser_zone, parameter};
+use crate::http::account::format_date;
+use crate::http::admin::audit_log::MAX_LINES;
+use crate::http::admin::cluster_audit::{self, AuditRequest, MergedAuditLog};
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::pages::response::render;
+use crate::i18n::{SafeHtml, Texts};
+
+/// The number of lines on a page, unless the query string asks for more.
+const DEFAULT_PAGE_SIZE: usize = 100;
+/// The most lines on a page. More would not fit into one node's answer.
+const MAX_PAGE_SIZE: usize = 200;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/audit", get(list, Need::VIEW))
+}
+
+#[derive(Template)]
+#[template(path = "console/audit.html")]
+struct AuditPage {
+    frame: Frame,
+    /// The search filter, as it was typed.
+    sought: AuditFilter,
+    days: Vec<Day>,
+    /// A sentence for each gap in the results.
+    gaps: Vec<String>,
+    /// The query of the next page, if there may be one.
+    older: Option<String>,
+    zone: Zone,
+    /// Today's date in the reader's time zone.
+    today: String,
+}
+
+impl AuditPage {
+    fn clock(&self, line: &AuditRow) -> String {
+        time_of_day(self.zone.local(line.at))
+    }
+
+    /// The UTC offset of a line whose local time is ambiguous without it.
+    fn offset(&self, line: &AuditRow) -> Option<String> {
+        self.zone.is_repeated(line.at).then(|| self.zone.offset_name(line.at))
+    }
+}
+
+struct Day {
+    /// Such as `2026-12-17`.
+    date: String,
+    title: SafeHtml<'static>,
+    lines: Vec<AuditRow>,
+}
+
+/// The search criteria of the audit page.
+#[derive(Clone)]
+pub(super) struct AuditFilter {
+    /// A text that the subject of a line must contain.
+    subject: String,
+    /// The login name of the actor to search for.
+    who: String,
+    /// The first day to include.
+    since: DateField,
+    /// The last day to include.
+    until: DateField,
+    node: String,
+    /// Whether only rejected requests are shown.
+    failures: bool,
+    limit: usize,
+    pub(super) before: Option<AuditCursor>,
+}
+
+/// A date input of the filter.
+#[derive(Clone)]
+struct DateField {
+    /// The submitted value, such as `2026-12-17`.
+    typed: String,
+    /// That day in the reader's time zone, in Unix milliseconds; `None` if the value is empty or invalid.
+    day_ms: Option<RangeInclusive<i64>>,
+    /// Why the value is invalid, in English.
+    problem: Option<String>,
+}
+
+impl DateField {
+    fn parse(typed: String, zone: &Zone, describe: fn(&str, DateError) -> String) -> DateField {
+        match (!typed.is_empty()).then(|| zone.day_ms(&typed)).transpose() {
+            Ok(day_ms) => DateField { typed, day_ms, problem: None },
+            Err(error) => DateField { problem: Some(describe(&typed, error)), typed, day_ms: None },
+        }
+    }
+
+    fn first_ms(&self) -> Option<i64> {
+        self.day_ms.as_ref().map(|day| *day.start())
+    }
+
+    fn last_ms(&self) -> Option<i64> {
+        self.day_ms.as_ref().map(|day| *day.end())
+    }
+}
+
+/// A position in the merged audit trails: a timestamp, and how many lines with that timestamp precede the next page.
+/// Line numbers would not work, since each node has its own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct AuditCursor {
+    pub(super) at_ms: i64,
+    pub(super) seen: usize,
+}
+
+impl AuditCursor {
+    fn parse(text: &str) -> Option<AuditCursor> {
+        let (at_ms, seen) = text.split_once('.')?;
+        Some(AuditCursor { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
+    }
+}
+
+impl AuditFilter {
+    /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::problem).
+    pub(super) fn read(query: &str, zone: &Zone) -> AuditFilter {
+        let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
+        let limit = word("lines").parse().unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
+        let before = AuditCursor::parse(&word("before"));
+        let since = DateField::parse(word("since"), zone, invalid_start);
+        let mut until = DateField::parse(word("until"), zone, invalid_end);
+        if since.first_ms().zip(until.first_ms()).is_some_and(|(since, until)| until < since) {
+            until.problem = Some("the end date is before the start date".to_owned());
+        }
+        let failures = !matches!(word("failures").as_str(), "" | "false");
+        AuditFilter {
+            subject: word("q"),
+            who: word("who"),
+            since,
+            until,
+            node: word("node"),
+            failures,
+            limit,
+            before,
+        }
+    }
+
+    /// The first problem with the filter's dates, in English.
+    pub(super) fn problem(&self) -> Option<&str> {
+        self.since.problem.as_deref().or(self.until.problem.as_deref())
+    }
+
+    /// This filter from a cursor on, with the largest page size.
+    pub(super) fn pages_from(self, before: Option<AuditCursor>) -> AuditFilter {
+        AuditFilter { limit: MAX_PAGE_SIZE, before, ..self }
+    }
+
+    /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
+    pub(super) async fn find(&self, console: &Console) -> Option<MergedAuditLog> {
+        let (app, wanted) = (&console.app, self.to_request(console));
+        let wanted = wanted.with_users(app, None).await;
+        match self.node.as_str() {
+            "" => Some(cluster_audit::search_all(app, wanted).await),
+            node => cluster_audit::search_one(app, node, wanted).await,
+        }
+    }
+
+    fn to_request(&self, console: &Console) -> AuditRequest {
+        let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
+        let user = |typed: &str| match match_user(console, &view, typed) {
+            UserMatch::One(user) => user,
+            UserMatch::Ambiguous(_) | UserMatch::NotFound => typed.to_owned(),
+        };
+        // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
+        let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
+        let subject = app.unwrap_or_else(|| user(view.group_key(&self.subject)));
+        // A bare name means a person, or else an app. Other actors are typed as in the log, such as `node n2`.
+        let named = find_app(&view, &self.who).filter(|_| view.find_user(&self.who).is_none());
+        let (actor, proven) = match (self.who.as_str(), named) {
+            ("", _) => (None, None),
+            (who, _) if who == "operator" || who == console.app.text.trail.operator().plain() => {
+                (some("operator"), None)
+            }
+            (_, Some((id, _))) => (Some(format!("client {id}")), some(id)),
+            (who, None) if user(who).contains(' ') && view.user(&user(who)).is_none() => (some(who), None),
+            (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
+        };
+        AuditRequest {
+            since_ms: self.since.first_ms().unwrap_or(0),
+            until_ms: self.before.map(|before| before.at_ms).into_iter().chain(self.until.last_ms()).min(),
+            actor,
+            proven,
+            also: some(&self.subject).filter(|typed| *typed != subject),
+            acting: view.user(&subject).map(|_| format!("user {subject}")),
+            subject: some(&subject),
+            failures: self.failures,
+            limit: self.request_limit(),
+            ..AuditRequest::default()
+        }
+    }
+
+    /// The number of lines to request. It includes lines of earlier pages that share the cursor's timestamp.
+    fn request_limit(&self) -> usize {
+        (self.limit + self.before.map_or(0, |before| before.seen)).min(MAX_LINES)
+    }
+
+    /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full or the
+    /// search was [interrupted](Trails::searched_since_ms).
+    pub(super) fn paginate(&self, lines: &mut Vec<Value>, searched_since_ms: Option<i64>) -> Option<AuditCursor> {
+        let is_full = lines.len() >= self.request_limit();
+        let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
+        let of_last = lines.iter().filter(|line| line["at_ms"].as_i64() == last).count();
+        let at = |line: &Value, before: AuditCursor| line["at_ms"].as_i64() == Some(before.at_ms);
+        let seen = self
+            .before
+            .map_or(0, |before| lines.iter().take(before.seen).take_while(|line| at(line, before)).count());
+        lines.drain(..seen);
+        let unsearched = searched_since_ms.map(|since_ms| AuditCursor { at_ms: since_ms - 1, seen: 0 });
+        last.map(|at_ms| AuditCursor { at_ms, seen: of_last }).or(unsearched)
+    }
+
+    /// The query string for this filter, from a cursor on.
+    fn page(&self, before: Option<AuditCursor>) -> String {
+        let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
+        let lines = if self.limit == DEFAULT_PAGE_SIZE { String::new() } else { self.limit.to_string() };
+        let failures = if self.failures { "true".to_owned() } else { String::new() };
+        let pairs = [
+            ("q", &self.subject),
+            ("who", &self.who),
+            ("since", &self.since.typed),
+            ("until", &self.until.typed),
+            ("node", &self.node),
+            ("failures", &failures),
+            ("lines", &lines),
+            ("before", &before),
+        ];
+        let pairs: Vec<_> = pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        serde_urlencoded::to_string(pairs).unwrap_or_default()
+    }
+
+    /// The query string of the first page; `None` on the first page itself.
+    fn latest(&self) -> Option<String> {
+        self.before.map(|_| self.page(None))
+    }
+
+    /// The query string for this filter with another start date, and no end date.
+    fn starting_on(&self, date: &str) -> String {
+        let mut filter = self.clone();
+        (filter.since.typed, filter.until.typed) = (date.to_owned(), String::new());
+        filter.page(None)
+    }
+}
+
+/// Explains a gap in the reader's language and time zone.
+pub(super) fn describe_gap(text: &Texts, zone: &Zone, gap: &AuditGap) -> String {
+    let [since, until] = [gap.since_ms, gap.until_ms].map(|at_ms| {
+        let local = zone.local(Wall(at_ms.unwrap_or_default().unsigned_abs()));
+        format!("{} {}", iso_date(local), time_of_day(local))
+    });
+    let (text, node) = (&text.trail, gap.name.as_deref().unwrap_or_default());
+    let sentence = match gap.kind {
+        GapKind::Unreachable => text.silent(node),
+        GapKind::FormerMember => text.gap_former(node, until),
+        GapKind::LostDatabase => text.gap_lost(node, until),
+        GapKind::RestoredDatabase if gap.since_ms.is_some() => text.gap_restored(node, since, until),
+        GapKind::RestoredDatabase => text.gap_rollback(node, until),
+        GapKind::OlderVersion => text.gap_older(node),
+        GapKind::Evicted => text.gap_evicted(node, until),
+        GapKind::Retention => text.gap_retention(until),
+        GapKind::Other => text.gap_other(),
+    };
+    sentence.plain()
+}
+
+fn invalid_start(date: &str, error: DateError) -> String {
+    match error {
+        DateError::Format => format!("the start date {date:?} is not in the format YYYY-MM-DD"),
+        DateError::NoSuchDay => format!("the start date {date:?} does not exist: check the month and day"),
+    }
+}
+
+fn invalid_end(date: &str, error: DateError) -> String {
+    match error {
+        DateError::Format => format!("the end date {date:?} is not in the format YYYY-MM-DD"),
+        DateError::NoSuchDay => format!("the end date {date:?} does not exist: check the month and day"),
+    }
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    let (app, view, zone) = (&console.app, console.view(), browser_zone(&headers));
+    let sought = AuditFilter::read(&query.unwrap_or_default(), &zone);
+    let (status, merged) = match sought.problem() {
+        Some(_) => (StatusCode::BAD_REQUEST, None),
+        None => (StatusCode::OK, sought.find(&console).await),
+    };
+    let MergedAuditLog { lines: mut entries, gaps, searched_since_ms, .. } = merged.unwrap_or_default();
+    let older = sought.paginate(&mut entries, searched_since_ms).map(|cursor| sought.page(Some(cursor)));
+    let frame = console.frame(MenuItem::Audit, "");
+    let formatter = AuditFormatter { view: &view, text: &app.text, root: &frame.root };
+    let mut days: Vec<Day> = Vec::new();
+    for line in entries.iter().map(|line| formatter.format_for_search(line, &sought.subject)) {
+        let local = zone.local(line.at);
+        let date = iso_date(local);
+        match days.last_mut() {
+            Some(day) if day.date == date => day.lines.push(line),
+            Some(_) | None => {
+                days.push(Day { date, title: format_date(&app.text, local).into_owned(), lines: vec![line] })
+            }
+        }
+    }
+    let gaps = gaps.iter().map(|gap| describe_gap(&app.text, &zone, gap)).collect();
+    let today = iso_date(zone.local(app.now()));
+    (status, render(&AuditPage { frame, sought, days, gaps, older, zone, today })).into_response()
+}

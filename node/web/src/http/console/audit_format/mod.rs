@@ -1,0 +1,532 @@
+//! Formats audit entries as sentences in the reader's language. An entry's subject appears under its current name,
+//! with a link to its page.
+
+mod api_tokens;
+mod app_passwords;
+mod apps;
+mod changes;
+mod import;
+mod names;
+mod saml;
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::state::{Client, Group, Scope, View};
+use symbolon_core::time::Wall;
+use symbolon_server_base::ports::AUTHENTICATING_ACTIONS;
+
+use super::cluster::clock;
+use crate::http::admin::audit_log::{MESSAGE_DETAIL, split_error_code};
+use crate::http::admin::node_name::name_of;
+use crate::i18n::{SafeHtml, Texts};
+
+/// An audit entry, formatted for display.
+pub(super) struct AuditRow {
+    pub(super) at: Wall,
+    /// The event's time of day, in the reader's time zone.
+    pub(super) clock: SafeHtml<'static>,
+    pub(super) who: String,
+    /// The actor's network address, if the audit trail has it.
+    pub(super) from: Option<String>,
+    pub(super) what: SafeHtml<'static>,
+    /// The old and new values. [`AuditFormatter::format`] leaves them out.
+    pub(super) changes: Vec<SafeHtml<'static>>,
+    /// Why it was refused.
+    pub(super) refused: Option<Refusal>,
+    /// The page that explains a rejection and offers a fix.
+    pub(super) why_page: Option<String>,
+    /// The node where it happened.
+    pub(super) place: String,
+}
+
+/// Why something was refused.
+pub(super) struct Refusal {
+    pub(super) words: SafeHtml<'static>,
+    /// The error code, by which people search; empty if the refusal has none.
+    pub(super) code: String,
+}
+
+/// The prefixes, in audit lines, of the collections whose entries have a page.
+const WITH_PAGES: [&str; 4] = ["clients/", "users/", "groups/", "scopes/"];
+
+/// The fields of an audit entry that determine its wording.
+struct AuditEvent<'a> {
+    action: &'a str,
+    subject: &'a str,
+    /// A changed entry, such as `clients/5f…`. The first entry that has a page is preferred.
+    entry: &'a str,
+    /// All changed entries.
+    entries: &'a Value,
+    /// Whether the action created the entry.
+    is_new: bool,
+    /// Whether the action opened a session.
+    opened_session: bool,
+    actor: &'a str,
+    /// The node where it happened.
+    place: &'a str,
+    /// The named details that the audit line has beside its subject.
+    details: &'a Value,
+    /// The old and new values.
+    changes: &'a Value,
+}
+
+/// Puts audit lines into words. It holds the view for looking up names, the texts, and the path of the issuer.
+pub(super) struct AuditFormatter<'a> {
+    pub(super) view: &'a View,
+    pub(super) text: &'a Texts,
+    pub(super) root: &'a str,
+}
+
+impl AuditFormatter<'_> {
+    pub(super) fn format(&self, line: &Value) -> AuditRow {
+        let word = |name: &str| line[name].as_str().unwrap_or_default();
+        let at = Wall(line["at_ms"].as_u64().unwrap_or_default());
+        let (refused, event) = (line["refused"].as_str(), AuditEvent::of(line));
+        let (actor, proven) =
+            (self.actor(event.actor), self.authenticated_actor(&event).filter(|_| refused.is_none()));
+        let (who, from) = match proven {
+            Some(who) => (who, Some(actor)),
+            None if event.actor.starts_with("anonymous ") => (actor, None),
+            None => (actor, line["address"].as_str().map(str::to_owned)),
+        };
+        let mut what = self.sentence(&event, refused.is_some());
+        if let Some((part, parts)) = line["part"].as_u64().zip(line["parts"].as_u64()) {
+            what = self.text.audit_changes.part(what, part.to_string(), parts.to_string()).into_owned();
+        }
+        AuditRow {
+            at,
+            clock: clock(self.text, at),
+            who,
+            from,
+            what,
+            changes: Vec::new(),
+            refused: refused.map(|_| Refusal::of(self.text, line)),
+            why_page: refused.and_then(|_| self.why_page(&event)),
+            place: word("where").to_owned(),
+        }
+    }
+
+    /// The sentence that describes an action or its refusal.
+    fn sentence(&self, event: &AuditEvent<'_>, is_refused: bool) -> SafeHtml<'static> {
+        let wording = self.of_user(event).or_else(|| self.of_access(event)).or_else(|| self.of_app(event));
+        let wording = wording
+            .or_else(|| self.of_api_token(event))
+            .or_else(|| self.of_app_password(event))
+            .or_else(|| self.of_import(event))
+            .or_else(|| self.of_saml(event));
+        let wording = wording
+            .or_else(|| self.of_names(event))
+            .or_else(|| self.of_group(event))
+            .or_else(|| self.of_cluster(event));
+        let [done, refused] = wording.unwrap_or_else(|| {
+            // A newer version may have written the entry.
+            let (text, action) = (&self.text.audit_changes, event.action.replace('_', " "));
+            let action = if event.subject.is_empty() { action } else { format!("{action} ({})", event.subject) };
+            [text.completed(&action), text.not_completed(&action)]
+        });
+        if is_refused { refused } else { done }.into_owned()
+    }
+
+    /// The sentences for actions on a person's account, by its owner or by others.
+    fn of_user(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, not, who) = (&self.text.actions, &self.text.refusals, &self.user(event, event.subject));
+        Some(match event.action {
+            // Using a link leaves two audit lines: one for the new credential, one for the sign-in.
+            "use_link" if !event.opened_session => [done.link_used(who), not.link_used(who)],
+            "add_passkey_by_link" if !event.opened_session => [done.passkey_by_link(who), not.link_used(who)],
+            // A sign-in has a second entry if it changes the account.
+            "second_factor" if event.entry.starts_with("recovery_codes/") => {
+                [done.code_used(who), not.signed_in(who)]
+            }
+            // Older builds record the changes of `sync_user` under the action of the sign-in.
+            "login" | "login_upstream" | "passkey_login" if !event.entry.is_empty() => {
+                [done.person_changed(who), not.signed_in(who)]
+            }
+            "sync_user" if event.is_new => [self.user_added(event, who), not.person_added(who)],
+            "login"
+            | "passkey_login"
+            | "login_upstream"
+            | "login_kerberos"
+            | "second_factor"
+            | "password_login"
+            | "renew_login"
+            | "use_link"
+            | "add_passkey_by_link" => [done.signed_in(who), not.signed_in(who)],
+            "renew_session" => [done.session_extended(who), not.signed_in(who)],
+            "sign_out" => [done.signed_out(who), not.signed_out(who)],
+            "end_session" if event.details["session"].is_string() => {
+                let who =
+                    &event.details["user"].as_str().map_or(self.text.trail.somebody(), |it| self.user(event, it));
+                [done.session_ended(who), not.session_ended(who)]
+            }
+            "end_session" => [done.session_ended(who), not.session_ended(who)],
+            "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
+            "add_user" => [self.user_added(event, who), not.person_added(who)],
+            "use_invitation" => {
+                let by = done.invitation_used(event.details["invitation"].as_str().unwrap_or_default());
+                [SafeHtml::join(vec![self.user_added(event, who), by], " · "), not.invitation_used(event.subject)]
+            }
+            "edit_user" if event.is_new => [done.person_added(who), not.person_changed(who)],
+            "edit_user" | "sync_user" => [self.user_changed(event, who), not.person_changed(who)],
+            "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
+            "deliver_invitation" => [self.invitation_delivery(event, who), not.person_changed(who)],
+            "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
+            "upgrade_password" => [done.password_upgraded(who), not.person_changed(who)],
+            "change_password" => [done.password_changed(who), not.password_changed(who)],
+            "forgot_password" => [done.password_forgotten(who), not.password_forgotten(who)],
+            "new_authenticator" | "set_up_authenticator" => {
+                [done.authenticator_added(who), not.authenticator_added(who)]
+            }
+            "new_recovery_codes" => [done.codes_made(who), not.codes_made(who)],
+            "enroll" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
+            "stop_second_factor" => [done.second_step_ended(who), not.second_step_ended(who)],
+            "add_passkey" | "new_passkey" => [done.passkey_added(who), not.passkey_added(who)],
+            "remove_passkey" => [done.passkey_removed(who), not.passkey_removed(who)],
+            "untie_upstream" => [done.account_removed(who), not.account_removed(who)],
+            _ => return None,
+        })
+    }
+
+    fn invitation_delivery(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'_> {
+        match event.details["delivery"].as_str() {
+            Some("emailed") => self.text.bulk.audit_emailed(who),
+            Some("queued") => self.text.bulk.audit_queued(who),
+            Some("link") => self.text.bulk.audit_shown(who),
+            _ => self.text.bulk.audit_not_emailed(who),
+        }
+    }
+
+    /// The sentence about a new account, with the groups in which it begins.
+    fn user_added(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
+        let entries = event.entries.as_array().into_iter().flatten().filter_map(Value::as_str);
+        let groups = entries.filter_map(|entry| parse_membership("changed", entry));
+        let groups: Vec<SafeHtml<'_>> = groups.map(|(_, _, group)| self.entity(&format!("groups/{group}"))).collect();
+        let done = &self.text.actions;
+        let wording = if groups.is_empty() {
+            done.person_added(who)
+        } else {
+            done.person_added_to(who, SafeHtml::join(groups, ", "))
+        };
+        wording.into_owned()
+    }
+
+    /// The sentence about an updated account, followed by one for each membership that the update changed.
+    fn user_changed(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
+        let done = &self.text.actions;
+        let groups = |key: &str| {
+            let names = event.details[key].as_array().into_iter().flatten().filter_map(Value::as_str);
+            names.map(|name| self.entity(&format!("groups/{name}"))).collect::<Vec<_>>()
+        };
+        let mut sentences = vec![done.person_changed(who)];
+        sentences.extend(groups("groups_added").into_iter().map(|group| done.joined(who, group)));
+        sentences.extend(groups("groups_removed").into_iter().map(|group| done.left(who, group)));
+        SafeHtml::join(sentences, " · ")
+    }
+
+    /// The page that says why somebody cannot sign in or use an app, if the line is about that.
+    fn why_page(&self, event: &AuditEvent<'_>) -> Option<String> {
+        if event.action == "login" {
+            return self
+                .view
+                .user(event.subject)
+                .map(|_| format!("{}/ui/people/{}/why", self.root, url_safe(event.subject)));
+        }
+        let user = event.actor.strip_prefix("user ").filter(|_| event.action == "authorize")?;
+        self.view.user(user).and(self.view.get::<Client>(event.subject))?;
+        Some(format!("{}/ui/people/{}/why?app={}", self.root, url_safe(user), url_safe(event.subject)))
+    }
+
+    /// The sentences for actions whose subject names both a person and something else.
+    fn of_access(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, not, subject) = (&self.text.actions, &self.text.refusals, event.subject);
+        let person = |name: &str| self.user(event, name);
+        let app = |id: &str| self.entity(&format!("clients/{id}"));
+        Some(match event.action {
+            "set_disabled" => {
+                let (what, name) = subject.split_once(' ')?;
+                let (who, is_out) = (person(name), what == "disable");
+                [if is_out { done.disabled(&who) } else { done.enabled(&who) }, not.person_changed(&who)]
+            }
+            "recheck_user" => {
+                let (what, name) = subject.split_once(' ')?;
+                let who = person(name);
+                let wording = if what == "revoke" { done.left_directory(&who) } else { done.directory_synced(&who) };
+                [wording, not.person_changed(&who)]
+            }
+            "set_role_groups" => [self.text.enrolment.audit_roles(), self.text.enrolment.audit_roles_refused()],
+            "set_policies" => [self.text.enrolment.audit_policies(), self.text.enrolment.audit_policies_refused()],
+            "make_link" => {
+                let ((purpose, name), text) = (subject.split_once(' ')?, &self.text.audit_changes);
+                let created = match purpose {
+                    "invite" => text.invitation_link(person(name)),
+                    "reset" => text.reset_link(person(name)),
+                    "enroll" => text.enrollment_link(person(name)),
+                    _ => done.link_made(person(name)),
+                };
+                [created, not.link_made(person(name))]
+            }
+            "leave_for_upstream" | "come_back_from_upstream" => {
+                [done.signed_in(person("")), not.signed_in_by(person(""), subject)]
+            }
+            "tie_upstream" => {
+                let who = person(subject.rsplit_once(" to ")?.1);
+                [done.account_added(&who), not.account_added(&who)]
+            }
+            "set_denial" => {
+                let (name, is_in, id) = parse_membership(event.action, subject)?;
+                let (who, app) = (person(name), app(id));
+                [if is_in { done.let_in(&who, &app) } else { done.kept_out(&who, &app) }, not.let_in(who, app)]
+            }
+            "take_back_access" => {
+                let (id, name) = subject.rsplit_once(" of ")?;
+                let (who, app) = (person(name), app(id));
+                [done.access_removed(&who, &app), not.access_removed(who, app)]
+            }
+            "allow_app" => {
+                let consent = event.entry.strip_prefix("consents/").and_then(|both| both.split_once(" in "));
+                let (name, id) = consent.unwrap_or_default();
+                let (who, app) = (person(name), if id.is_empty() { self.text.trail.some_app() } else { app(id) });
+                [done.app_allowed(&who, &app), not.app_allowed(who, app)]
+            }
+            _ => return None,
+        })
+    }
+
+    fn of_group(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, not) = (&self.text.actions, &self.text.refusals);
+        if let Some((name, is_in, group)) = parse_membership(event.action, event.subject) {
+            let (who, group) = (self.user(event, name), self.entity(&format!("groups/{group}")));
+            return Some(match is_in {
+                true => [done.joined(&who, &group), not.joined(who, group)],
+                false => [done.left(&who, &group), not.left(who, group)],
+            });
+        }
+        let (group, scope) = (|| self.member("groups", event), || self.member("scopes", event));
+        Some(match event.action {
+            "edit_group" if event.is_new => [done.group_added(group()), not.group_changed(group())],
+            "edit_group" => [done.group_changed(group()), not.group_changed(group())],
+            "delete_group" => [done.group_deleted(group()), not.group_deleted(group())],
+            "put_scope" if event.is_new => [done.scope_added(scope()), not.scope_changed(scope())],
+            "put_scope" => [done.scope_changed(scope()), not.scope_changed(scope())],
+            "remove_scope" => [done.scope_deleted(scope()), not.scope_deleted(scope())],
+            _ => return None,
+        })
+    }
+
+    /// The sentences for actions on nodes, keys, and everything else that has no page.
+    fn of_cluster(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, not, subject) = (&self.text.actions, &self.text.refusals, event.subject);
+        let (object, node) =
+            (&SafeHtml::escape(subject), &self.entity(subject.split(" by ").next().unwrap_or_default()));
+        let (more, text) = (subject.strip_suffix(" more"), &self.text.audit_changes);
+        Some(match event.action {
+            "invite_node" => [done.node_invited(), not.node_invited()],
+            "create_invitation" => {
+                let id = event.entry.strip_prefix("invitations/").unwrap_or_default();
+                [done.invitation_created(format!("{id} {subject}").trim()), not.invitation_created()]
+            }
+            "revoke_invitation" | "revoke_node_invitation" => {
+                [done.invitation_revoked(object), not.invitation_revoked(object)]
+            }
+            "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), not.node_joined(node)],
+            "leave_cluster" => [done.node_left(event.place), not.node_left(event.place)],
+            "hand_over_audit_log" => [text.handed_over(event.place), not.node_left(event.place)],
+            "evict_audit_entries" => [text.evicted(event.place), not.saved(object)],
+            "import_users_file" => [text.users_file(), not.saved(object)],
+            "found_cluster" => [done.cluster_founded(), not.cluster_founded()],
+            "tell_roster" => [done.roster_changed(), not.roster_changed()],
+            "restore_backup" => [done.backup_restored(), not.saved(object)],
+            "lose_database" => [self.text.trail.database_lost(), not.saved(object)],
+            "detect_rollback" => [self.text.trail.database_rolled_back(), not.saved(object)],
+            "resume_node" => [done.node_resumed(), not.saved(object)],
+            "accept_database" => [done.database_accepted(), not.saved(object)],
+            "rotate_signing_key" => [done.key_replaced(), not.key_replaced()],
+            "withdraw_signing_key" => [done.key_withdrawn(), not.key_withdrawn()],
+            "set_wrapping_key" => [done.session_key_added(), not.session_key_added()],
+            "save_settings" => [self.settings_changed(event), text.settings_not_changed(object)],
+            "apply_configuration" => [done.configuration_applied(object), not.saved(object)],
+            "release_configuration" => [done.configuration_released(object), not.saved(object)],
+            "remove_settings" => [text.settings_removed(object), text.settings_not_changed(object)],
+            "end_everything" => [done.everything_ended(), not.everything_ended()],
+            "administer" => [done.administered(object), not.administered(object)],
+            "refusals" => [done.more_refusals(more?), not.saved(object)],
+            "changed" if more.is_some() => [done.more_changes(more?), not.saved(object)],
+            "put" | "changed" => [done.saved(object), not.saved(object)],
+            "remove" | "removed" => [done.removed(object), not.removed(object)],
+            _ => return None,
+        })
+    }
+
+    /// The sentence for saved settings. An entry without values lists the changed keys instead.
+    fn settings_changed(&self, event: &AuditEvent<'_>) -> SafeHtml<'_> {
+        let keys = event.details["keys"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let keys = keys.collect::<Vec<_>>().join(", ");
+        match keys.is_empty() || event.changes.is_array() {
+            true => self.text.audit_changes.settings_changed(event.subject),
+            false => self.text.actions.app_changed_in(event.subject, keys),
+        }
+    }
+
+    /// Renders a person from their login name. A line that names nobody is about its actor.
+    fn user(&self, event: &AuditEvent<'_>, name: &str) -> SafeHtml<'static> {
+        let name = if name.is_empty() { event.actor.strip_prefix("user ").unwrap_or_default() } else { name };
+        match name.strip_prefix("users/").or_else(|| name.strip_prefix("factor_resets/")).unwrap_or(name) {
+            "" => self.text.trail.somebody().into_owned(),
+            // The audit trail does not store an unknown name as it was typed.
+            name if name.starts_with("nobody #") => self.text.trail.unknown(&name["nobody #".len()..]).into_owned(),
+            name => self.entity(&format!("users/{name}")),
+        }
+    }
+
+    /// Renders the entry of this collection that an audit line is about.
+    fn member(&self, collection: &str, event: &AuditEvent<'_>) -> SafeHtml<'static> {
+        let name = event.subject.strip_prefix(collection).and_then(|rest| rest.strip_prefix('/'));
+        self.entity(&format!("{collection}/{}", name.unwrap_or(event.subject)))
+    }
+
+    /// The name of an anonymous actor whom the action itself authenticated, such as somebody who signed in.
+    fn authenticated_actor(&self, event: &AuditEvent<'_>) -> Option<String> {
+        let is_named = event.actor.starts_with("anonymous ") && !event.subject.is_empty();
+        let is_proven = event.opened_session || AUTHENTICATING_ACTIONS.contains(&event.action);
+        let app = || self.view.get::<Client>(event.subject).filter(|_| !event.opened_session);
+        (is_named && is_proven).then(|| app().map_or(self.view.user_name(event.subject), |app| &app.name).to_owned())
+    }
+
+    pub(super) fn actor(&self, actor: &str) -> String {
+        match actor.split_once(' ') {
+            Some(("user", name)) => self.view.user_name(name).to_owned(),
+            Some(("node", name)) => name.to_owned(),
+            Some(("client", id)) => self.view.get::<Client>(id).map_or(id, |client| &client.name).to_owned(),
+            Some(("token", token)) => {
+                self.text.api_token_events.actor(token.rsplit_once(" (").map_or(token, |(name, _)| name)).plain()
+            }
+            Some(("anonymous", place)) => place.trim_start_matches("at ").to_owned(),
+            None if actor == "operator" => self.text.trail.operator().plain(),
+            Some(_) | None => actor.to_owned(),
+        }
+    }
+
+    fn node(&self, id: &str) -> Option<Arc<str>> {
+        name_of(self.view, id.parse::<NodeId>().ok()?)
+    }
+
+    /// Renders an entry of a collection, such as `clients/5f…`, or any other subject.
+    fn entity(&self, name: &str) -> SafeHtml<'static> {
+        let link = |page: &str, id: &str, label: &str| {
+            let id: String = url_safe(id);
+            SafeHtml::link(&format!("{}{page}{id}", self.root), label)
+        };
+        match name.split_once('/') {
+            Some(("clients", id)) => match self.view.get::<Client>(id) {
+                Some(client) => link("/ui/apps/", id, &client.name),
+                None => SafeHtml::escape(id),
+            },
+            Some(("users", id)) if self.view.user(id).is_some() => link("/ui/people/", id, self.view.user_name(id)),
+            Some(("groups", id)) if self.view.get::<Group>(id).is_some() => {
+                link("/ui/groups/", id, self.view.group_name(id))
+            }
+            Some(("scopes", id)) if self.view.get::<Scope>(id).is_some() => link("/ui/advanced?scope=", id, id),
+            Some(("users" | "groups" | "scopes" | "memberships", id)) => SafeHtml::escape(id),
+            Some(_) => SafeHtml::escape(name),
+            None => match self.view.get::<Client>(name) {
+                Some(client) => link("/ui/apps/", name, &client.name),
+                None => self.node(name).map_or_else(|| SafeHtml::escape(name), |node| SafeHtml::escape(&node)),
+            },
+        }
+    }
+}
+
+impl Refusal {
+    /// Parses a refusal from the audit trail: an error code, a description, or both.
+    pub(super) fn of(text: &Texts, line: &Value) -> Refusal {
+        let wording = line["refused"].as_str().unwrap_or_default();
+        let (words, code) = match describe_denial(text, wording) {
+            Some(words) => (words.into_owned(), wording),
+            None => {
+                let (code, why) = split_error_code(wording);
+                (SafeHtml::with_code(&text.say_recorded(&line["details"][MESSAGE_DETAIL], why)), code)
+            }
+        };
+        Refusal { words, code: code.to_owned() }
+    }
+}
+
+/// Why somebody may not use an app, by the name of the reason.
+pub(super) fn describe_denial<'a>(text: &'a Texts, name: &str) -> Option<SafeHtml<'a>> {
+    Some(match name {
+        "disabled" => text.why.disabled(),
+        "denied" => text.why.kept_out(),
+        "unreadable_rule" => text.why.unreadable(),
+        "in_no_group" => text.trail.in_no_group(),
+        "out_of_use" => text.trail.out_of_use(),
+        "no_second_factor" => text.why.no_second_step(),
+        _ => return None,
+    })
+}
+
+/// Encodes a name as a path segment of a URL.
+pub(super) fn url_safe(name: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    let escaped =
+        name.bytes().map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") });
+    escaped.collect()
+}
+
+/// Parses a change of membership or app access: the person, whether they are now in, and the group or app.
+fn parse_membership<'a>(action: &str, subject: &'a str) -> Option<(&'a str, bool, &'a str)> {
+    let is_in = |is_in| move |(name, of)| (name, is_in, of);
+    match action {
+        "changed" | "removed" => {
+            subject.strip_prefix("memberships/")?.split_once(" in ").map(is_in(action == "changed"))
+        }
+        "set_membership" | "set_denial" => {
+            let went = || subject.split_once(" out of ").map(is_in(false));
+            subject.split_once(" into ").map(is_in(true)).or_else(went)
+        }
+        _ => None,
+    }
+}
+
+impl<'a> AuditEvent<'a> {
+    fn of(line: &'a Value) -> AuditEvent<'a> {
+        let word = |name: &str| line[name].as_str().unwrap_or_default();
+        let subject = word("subject");
+        let entries = line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let has_page = |(_, entry): &(usize, &str)| WITH_PAGES.iter().any(|collection| entry.starts_with(collection));
+        let (at, entry) =
+            entries.clone().enumerate().find(has_page).or(entries.enumerate().next()).unwrap_or_default();
+        AuditEvent {
+            action: action_of(word("action"), subject.split_once('/').map_or("", |(collection, _)| collection)),
+            subject,
+            entry,
+            entries: &line["entries"],
+            is_new: line["new"] == true && has_page(&(at, entry)) && at == 0,
+            opened_session: line["session"].is_string(),
+            actor: word("actor"),
+            place: word("where"),
+            details: &line["details"],
+            changes: &line["changes"],
+        }
+    }
+}
+
+/// The action of an audit line. A line about a replicated change records only which entry changed, and some actions
+/// have one name for all collections.
+fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
+    match (action, collection) {
+        ("put" | "changed", "scopes") => "put_scope",
+        ("remove" | "removed", "scopes") => "remove_scope",
+        ("changed", "clients") | ("changed" | "removed", "app_rules" | "app_denials") => "edit_client",
+        ("removed", "clients") => "delete_client",
+        ("changed", "users") => "edit_user",
+        ("removed", "users") => "delete_user",
+        ("changed", "factor_resets") => "reset_factors",
+        ("changed", "enrollments") => "enroll",
+        ("changed" | "removed", "policies") => "set_policies",
+        ("changed", "groups") => "edit_group",
+        ("removed", "groups") => "delete_group",
+        _ => action,
+    }
+}

@@ -1,0 +1,136 @@
+//! Custom claims and attributes on the page of a user, a group or an app. Each is edited separately, in the syntax
+//! that follows `claims.NAME=` in a command.
+
+use axum::response::Response;
+use serde_json::{Value, json};
+use symbolon_core::state::{Claims, Client, CustomClaims, View};
+use symbolon_server_base::config::claim;
+
+use super::Console;
+use crate::http::ApiError;
+use crate::http::edit_form::{Edit, FormBaseline, Snapshot};
+use crate::http::middleware::read::FormFields;
+
+/// The claims on a page, and the fields for a new one.
+#[derive(Default)]
+pub(super) struct ClaimList {
+    pub(super) lines: Vec<ClaimRow>,
+    /// The fields for a new claim. They keep refused input that belongs to no existing row.
+    pub(super) new: ClaimRow,
+    /// Whether the owner is a service account, which has only attributes.
+    pub(super) is_service: bool,
+    /// Identifies the user or group.
+    owner: Snapshot,
+}
+
+/// A claim as apps receive it.
+#[derive(Default)]
+pub(super) struct ClaimRow {
+    pub(super) name: String,
+    /// The claim's value in the syntax of the input field.
+    pub(super) value: String,
+    /// The group from which the person inherits the claim. The claim is edited on that group's page.
+    pub(super) group: Option<String>,
+    pub(super) is_attribute: bool,
+    pub(super) problem: String,
+    pub(super) basis: FormBaseline,
+}
+
+impl ClaimList {
+    pub(super) fn of<'a>(owner: &Snapshot, all: impl Iterator<Item = CustomClaims<'a>>) -> ClaimList {
+        let lines = all.flat_map(|own| {
+            own.values.keys().map(move |name| {
+                let value = claim::to_input(&own.json_value(name).unwrap_or_default());
+                let (basis, group) =
+                    (snapshot(owner, (name, false), Some(&value)).basis(), own.group.map(str::to_owned));
+                ClaimRow { name: name.clone(), value, group, basis, ..ClaimRow::default() }
+            })
+        });
+        let new = ClaimRow { basis: snapshot(owner, ("", false), None).basis(), ..ClaimRow::default() };
+        ClaimList { lines: lines.collect(), new, is_service: false, owner: owner.clone() }
+    }
+
+    pub(super) fn of_user(view: &View, name: &str) -> ClaimList {
+        let attributes = view.user(name).and_then(|user| user.profile.attributes.as_ref());
+        ClaimList::of(&Snapshot::of_user(view, name), view.own_claims(name)).with_attributes(attributes)
+    }
+
+    pub(super) fn of_service(app: &Client) -> ClaimList {
+        let list = ClaimList::of(&Snapshot::of_app(app), std::iter::empty());
+        ClaimList { is_service: true, ..list.with_attributes(app.service_attributes.as_ref()) }
+    }
+
+    pub(super) fn with_attributes(mut self, attributes: Option<&Claims>) -> ClaimList {
+        for (name, values) in attributes.into_iter().flatten() {
+            let value = claim::to_input(&if let [one] = &values[..] { json!(one) } else { json!(values) });
+            let basis = snapshot(&self.owner, (name, true), Some(&value)).basis();
+            self.lines.push(ClaimRow { name: name.clone(), value, is_attribute: true, basis, ..ClaimRow::default() });
+        }
+        self
+    }
+
+    /// The stored value of the claim that this form changes.
+    pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
+        let (name, _) = submitted(form);
+        let own = self.lines.iter().find(|line| line.is_edited_by(form));
+        snapshot(&self.owner, (name, is_attribute(form)), own.map(|line| line.value.as_str()))
+    }
+
+    /// The list after a refused change: the input is kept, with the error beside it.
+    pub(super) fn refused(mut self, edit: &Edit, error: &ApiError) -> ClaimList {
+        let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
+        let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
+        let (name, value) = submitted(&edit.form);
+        let own = self.lines.iter_mut().find(|line| line.is_edited_by(&edit.form));
+        let line = own.unwrap_or(&mut self.new);
+        *line = ClaimRow {
+            name: name.to_owned(),
+            value: value.to_owned(),
+            group: None,
+            is_attribute: is_attribute(&edit.form),
+            problem,
+            basis: edit.basis.clone(),
+        };
+        self
+    }
+}
+
+impl ClaimRow {
+    fn is_edited_by(&self, form: &FormFields) -> bool {
+        self.name == submitted(form).0 && self.group.is_none() && self.is_attribute == is_attribute(form)
+    }
+}
+
+fn is_attribute(form: &FormFields) -> bool {
+    form.get("attribute").is_some()
+}
+
+fn snapshot(owner: &Snapshot, (name, is_attribute): (&str, bool), value: Option<&str>) -> Snapshot {
+    // No claim's name contains a control character.
+    let subject = if is_attribute { format!("attribute\n{name}") } else { name.to_owned() };
+    owner.clone().about(&subject, value.is_some()).text("value", value.unwrap_or_default())
+}
+
+fn submitted(form: &FormFields) -> (&str, &str) {
+    (form.get("claim").unwrap_or_default().trim(), form.get("value").unwrap_or_default())
+}
+
+/// The field of a person or a group that the form changes.
+pub(super) fn change(form: &FormFields) -> Value {
+    let (name, value) = submitted(form);
+    match is_attribute(form) {
+        true => json!({ "attributes": attribute_change(form) }),
+        false => json!({ "claims": { name: claim::read(value) } }),
+    }
+}
+
+/// The merge patch for a map of attributes.
+pub(super) fn attribute_change(form: &FormFields) -> Value {
+    let (name, value) = submitted(form);
+    json!({ name: claim::read_list(value) })
+}
+
+/// Requires a recent sign-in if an app identifies users by the value that the form changes.
+pub(super) fn check_freshness(console: &Console, edit: &Edit) -> Result<(), Response> {
+    if edit.view.is_identity_attribute(submitted(&edit.form).0) { console.require_recent_sign_in() } else { Ok(()) }
+}

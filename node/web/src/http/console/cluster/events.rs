@@ -1,0 +1,114 @@
+//! `/ui/events`: streams changes of the overview to the browser. The stream ends when the reader's session ends or the
+//! node stops.
+
+use std::net::SocketAddr;
+
+use axum::body::Body;
+use axum::extract::ConnectInfo;
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::body::Bytes;
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, COOKIE, HeaderName};
+use symbolon_core::time::Tick;
+use symbolon_server_base::runtime::shutdown::stopped;
+use tokio::sync::watch;
+
+use super::event;
+use crate::http::console::Console;
+use crate::http::console::chunked_body::ChunkSource;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::login::session::open;
+use crate::http::pages::PageContext;
+
+/// How often an open event stream checks that its reader is still authorized.
+const REAUTHORIZE_MS: u64 = 1_000;
+/// Proxies such as nginx buffer a response until it is complete, unless this header turns that off.
+const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/events", get(events, Need::VIEW))
+}
+
+/// Opens the event stream. An unauthorized reader gets a closing event, so the page reloads and leads to the sign-in.
+async fn events(reader: Result<Console, Response>, from: ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
+    let body = match reader {
+        Ok(console) => Watcher::new(&console.app, from, &headers).into_body(),
+        Err(_) => Body::from(closing_event()),
+    };
+    let response_headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store"), (UNBUFFERED, "no")];
+    (response_headers, body).into_response()
+}
+
+fn closing_event() -> Bytes {
+    event("over", "").into()
+}
+
+/// The state of one browser's event stream.
+struct Watcher {
+    app: PageContext,
+    /// The reader's cookies and network address.
+    headers: HeaderMap,
+    address: String,
+    samples: watch::Receiver<u64>,
+    /// The number of the last sample that was sent to the reader.
+    seen: Option<u64>,
+    authorized_at: Tick,
+    is_over: bool,
+}
+
+impl Watcher {
+    fn new(app: &PageContext, ConnectInfo(from): ConnectInfo<SocketAddr>, headers: &HeaderMap) -> Watcher {
+        let cookies = headers.get_all(COOKIE).iter().map(|value| (COOKIE, value.clone()));
+        Watcher {
+            headers: cookies.collect(),
+            address: from.ip().to_string(),
+            samples: app.monitor.samples.subscribe(),
+            seen: None,
+            authorized_at: app.clock.now().tick,
+            is_over: false,
+            app: app.clone(),
+        }
+    }
+
+    /// Whether the reader is still signed in as an administrator.
+    async fn may_watch(&mut self) -> bool {
+        let now = self.app.clock.now().tick;
+        if now.0 < self.authorized_at.0 + REAUTHORIZE_MS {
+            return true;
+        }
+        self.authorized_at = now;
+        let session = open(&self.app, &self.headers, self.address.clone()).await;
+        session.is_ok_and(|session| self.app.handle.view().is_admin(&session.user))
+    }
+}
+
+impl ChunkSource for Watcher {
+    /// Waits for the next sample that changes the page, and returns its events.
+    async fn next(mut self) -> Option<(Bytes, Watcher)> {
+        let mut stop = self.app.monitor.stop.clone();
+        while !self.is_over {
+            if self.seen.is_some() {
+                tokio::select! {
+                    biased;
+                    () = stopped(&mut stop) => return None,
+                    next = self.samples.changed() => next.ok()?,
+                }
+            }
+            if !self.may_watch().await {
+                self.is_over = true;
+                return Some((closing_event(), self));
+            }
+            self.samples.mark_unchanged();
+            let rendered = self.app.monitor.rendered(&self.app, &self.app.text);
+            let bytes = match self.seen.replace(rendered.sequence) {
+                Some(seen) if seen == rendered.sequence => continue,
+                Some(seen) if seen == rendered.delta.0 => rendered.delta.1.clone(),
+                Some(_) | None => rendered.all.clone(),
+            };
+            if !bytes.is_empty() {
+                return Some((bytes, self));
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,123 @@
+//! The overview: the cluster's health, the latest changes, and what expires soon. A lone node shows what to do next.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use symbolon_core::crypto::JwsAlgorithm;
+use symbolon_core::state::{Client, CollectionValue, KeyStage, NodeRecord, Profile, PublishedKey, View};
+use symbolon_core::time::Wall;
+
+use super::{RenderedSample, lock, probes, recent_changes, render};
+use crate::http::admin::issuer_url;
+use crate::http::admin::node_name::name_or_id;
+use crate::http::console::Console;
+use crate::http::console::frame::{Frame, MenuItem};
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::pages::response::render;
+use crate::http::{App, ops};
+use crate::i18n::{SafeHtml, Texts};
+
+/// An expiry that is handled automatically is announced this long before.
+const AUTOMATIC_EXPIRY_NOTICE: Duration = Duration::from_secs(7 * 24 * 3600);
+/// An expiry that needs an operator's action is announced this long before.
+const MANUAL_EXPIRY_NOTICE: Duration = Duration::from_secs(45 * 24 * 3600);
+/// The maximum number of upcoming expiries that are listed.
+const MAX_EXPIRIES: usize = 5;
+/// Apps and people are counted only up to this number, so that large installations do not slow the page down.
+const MAX_COUNT: usize = 1000;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/overview", get(show, Need::VIEW))
+}
+
+#[derive(Template)]
+#[template(path = "console/overview.html")]
+struct OverviewPage<'a> {
+    frame: Frame,
+    drawn: &'a RenderedSample,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    has_conflicts: bool,
+    /// The age and the node of the latest backup.
+    last_backup: Option<SafeHtml<'a>>,
+    has_backup_schedule: bool,
+    coming: Vec<UpcomingExpiry<'a>>,
+    /// The numbers of apps and people, up to the counting limit.
+    apps: usize,
+    people: usize,
+}
+
+impl OverviewPage<'_> {
+    /// Formats a count of apps or people for display.
+    fn counted(&self, number: &usize) -> String {
+        if *number > MAX_COUNT { format!("{MAX_COUNT}+") } else { number.to_string() }
+    }
+}
+
+/// A key or certificate that expires soon.
+struct UpcomingExpiry<'a> {
+    at: Wall,
+    what: SafeHtml<'a>,
+    /// What to do about the expiry; `None` if it is handled automatically.
+    advice: Option<SafeHtml<'a>>,
+}
+
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    tokio::join!(recent_changes::read(&console.app), probes::read(&console.app));
+    let (view, app) = (console.view(), &console.app);
+    let drawn = app.monitor.rendered(app, &app.text);
+    // Only a lone node shows the numbers of apps and people.
+    let limit = if view.pinned.is_empty() { MAX_COUNT + 1 } else { 0 };
+    let count = |collection| view.ids(collection, "").take(limit).count();
+    render(&OverviewPage {
+        frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),
+        drawn: &drawn,
+        issuer_node: issuer_url::single_point_of_failure(&view),
+        has_conflicts: view.conflicts().next().is_some(),
+        last_backup: last_backup(app, &view, &app.text),
+        has_backup_schedule: view.backup_schedule().is_some(),
+        coming: upcoming_expiries(app, &view, &app.text),
+        apps: count(Client::COLLECTION),
+        people: count(Profile::COLLECTION),
+    })
+}
+
+/// Describes the latest backup of any reachable node. Each contains all replicated data.
+fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<SafeHtml<'a>> {
+    let own = ops::backups::last(app).map(|created| (created, view.identity.node));
+    let (created, node) = lock(&app.monitor.probes).backups().chain(own).max()?;
+    Some(text.backup_status.last(render::ago(text, created, app.now()), name_or_id(view, node)))
+}
+
+/// The keys and certificates that expire next, the earliest first.
+fn upcoming_expiries<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<UpcomingExpiry<'a>> {
+    let (text, now) = (&text.cluster, app.now());
+    let own = name_or_id(view, view.identity.node);
+    let certificate = ops::served_certificate(app).map(|certificate| UpcomingExpiry {
+        at: certificate.ends(),
+        what: text.certificate_ends(own),
+        advice: certificate.authority().is_none().then(|| text.renew_certificate()),
+    });
+    let signing =
+        |node: &'a Arc<NodeRecord>| node.token_keys.iter().find(|key| signs(view, key)).map(|key| (node, key));
+    let keys = view.nodes.values().filter_map(signing).map(|(node, key)| UpcomingExpiry {
+        at: key.published.after(view.config.tokens.key_lifetime),
+        what: text.key_ends(name_or_id(view, node.node)),
+        advice: None,
+    });
+    let is_near = |coming: &UpcomingExpiry<'_>| {
+        coming.at < now.after(if coming.advice.is_some() { MANUAL_EXPIRY_NOTICE } else { AUTOMATIC_EXPIRY_NOTICE })
+    };
+    let mut coming: Vec<UpcomingExpiry<'_>> = keys.chain(certificate).filter(is_near).collect();
+    coming.sort_by_key(|coming| coming.at);
+    coming.truncate(MAX_EXPIRIES);
+    coming
+}
+
+/// Whether access tokens are signed with this key now.
+fn signs(view: &View, key: &PublishedKey) -> bool {
+    key.stage == KeyStage::Active && key.algorithm() == JwsAlgorithm::Es256 && !view.key_is_withdrawn(&key.kid)
+}

@@ -1,0 +1,85 @@
+//! Caches the cluster's most recent changes for the overview, and reads them again when the state changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use symbolon_core::crdt::Digest;
+use symbolon_core::time::Tick;
+use symbolon_server_base::ports::OriginFilter;
+
+use super::lock;
+use crate::http::App;
+use crate::http::admin::cluster_audit::{self, AuditRequest};
+
+/// The number of changes that the page shows.
+const MAX_SHOWN: usize = 5;
+/// How many audit lines are searched for changes. Many lines are only sign-ins.
+const MAX_SCANNED: usize = 200;
+/// The shortest and the longest interval between reads of the audit trails while somebody watches.
+const MIN_INTERVAL_MS: u64 = 2_000;
+const MAX_INTERVAL_MS: u64 = 30_000;
+/// A page waits this long for other nodes, and then shows what this node has.
+const PAGE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// The collections whose changes are worth showing. For a node that does not answer, only the changed entries are
+/// available, and many of those mean nothing to people.
+const SHOWN_COLLECTIONS: [&str; 5] = ["clients/", "users/", "groups/", "memberships/", "scopes/"];
+
+/// The cached audit entries.
+#[derive(Default)]
+pub(super) struct RecentChanges {
+    pub(super) lines: Vec<Value>,
+    /// The state digest and the time at which the lines were read.
+    read_at: Option<(Digest, Tick)>,
+    is_reading: bool,
+}
+
+/// Reads the audit logs in the background if the cache is stale.
+pub(super) fn refresh(app: &Arc<App>) {
+    let (state, now) = (app.handle.view().cells.root(), app.clock.now().tick);
+    let mut latest = lock(&app.monitor.latest);
+    let is_due = latest.read_at.is_none_or(|(of, at)| {
+        let age = now.0.saturating_sub(at.0);
+        age >= MAX_INTERVAL_MS || (of != state && age >= MIN_INTERVAL_MS)
+    });
+    if latest.is_reading || !is_due {
+        return;
+    }
+    latest.is_reading = true;
+    let app = app.clone();
+    tokio::spawn(async move {
+        let lines = cluster_audit::search_all(&app, audit_request()).await.lines;
+        store(&app, lines, (state, now));
+    });
+}
+
+/// Reads the audit trails for a page that waits for the result.
+pub(super) async fn read(app: &Arc<App>) {
+    let (state, now) = (app.handle.view().cells.root(), app.clock.now().tick);
+    if lock(&app.monitor.latest).read_at.is_some_and(|(of, at)| of == state && now.0 < at.0 + MAX_INTERVAL_MS) {
+        return;
+    }
+    let own = app.handle.view().identity.node.to_string();
+    let merged = match tokio::time::timeout(PAGE_TIMEOUT, cluster_audit::search_all(app, audit_request())).await {
+        Ok(merged) => Some(merged),
+        Err(_) => cluster_audit::search_one(app, &own, audit_request()).await,
+    };
+    store(app, merged.map(|merged| merged.lines).unwrap_or_default(), (state, now));
+}
+
+fn audit_request() -> AuditRequest {
+    AuditRequest { limit: MAX_SCANNED, authors: OriginFilter::This, replicated: true, ..AuditRequest::default() }
+}
+
+fn store(app: &App, lines: Vec<Value>, of: (Digest, Tick)) {
+    let lines = lines.into_iter().filter(is_change).take(MAX_SHOWN).collect();
+    *lock(&app.monitor.latest) = RecentChanges { lines, read_at: Some(of), is_reading: false };
+}
+
+fn is_change(line: &Value) -> bool {
+    let mut entries = line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let is_receipt = matches!(line["action"].as_str(), Some("changed" | "removed"));
+    let is_known = |entry: &str| SHOWN_COLLECTIONS.iter().any(|collection| entry.starts_with(collection));
+    line["refused"].is_null() && entries.any(|entry| !is_receipt || is_known(entry))
+}

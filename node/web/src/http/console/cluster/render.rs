@@ -1,0 +1,337 @@
+//! The live parts of the cluster pages: the status and the last minute of each node, and the cluster in one line. The
+//! pages and their event stream use the same template for each part.
+
+use std::fmt;
+use std::sync::Arc;
+
+use askama::Template;
+use symbolon_api::health::Health;
+use symbolon_api::readiness::Condition;
+use symbolon_core::crdt::Digest;
+use symbolon_core::time::Wall;
+use symbolon_server_base::formats::date::time_of_day;
+
+use super::LIVE_REGION_ID;
+use super::history::{Headline, History, NodeSample, Sample, Span, WINDOW_MS};
+use super::mesh::{MAX_DRAWN, Mesh};
+use super::status::Status;
+use crate::http::console::audit_format::AuditRow;
+use crate::http::console::replication_status::ReplicationStatus;
+use crate::i18n::{SafeHtml, Texts};
+
+/// The hexadecimal digits of a state digest that are shown.
+const DIGEST_DIGITS: usize = 8;
+
+/// The page context that each part needs: the texts, and the path of the issuer.
+pub(super) struct RenderContext {
+    pub(super) text: Arc<Texts>,
+    pub(super) root: String,
+}
+
+/// A node's replicated state, shown as a colour with a letter.
+#[derive(Clone, Copy)]
+struct StateColor {
+    place: Option<usize>,
+    /// Whether the node has sent nothing recently.
+    is_old: bool,
+}
+
+impl StateColor {
+    fn letter(self) -> &'static str {
+        self.place.map_or("+", |place| ["A", "B", "C", "D", "E", "F"][place])
+    }
+}
+
+/// Formats the shade as CSS classes.
+impl fmt::Display for StateColor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.place.map_or("g", |place| ["a", "b", "c", "d", "e", "f"][place]))?;
+        f.write_str(if self.is_old { " old" } else { "" })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/statuses.html")]
+struct Statuses<'a> {
+    around: &'a RenderContext,
+    rows: &'a [NodeRow],
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/trace.html")]
+struct Trace<'a> {
+    around: &'a RenderContext,
+    rows: &'a [NodeRow],
+}
+
+/// A node's status, formatted for display.
+pub(super) struct NodeRow {
+    pub(super) name: Arc<str>,
+    pub(super) is_self: bool,
+    pub(super) status: Status,
+    state: StateColor,
+    /// The start of the state digest; empty if the node never reported one.
+    digest: String,
+    stripes: Vec<Stripe>,
+    /// A text alternative for readers who cannot see the stripes.
+    said: String,
+    pub(super) lag: u64,
+    pub(super) clock: String,
+    pub(super) round_trip: String,
+    pub(super) heard: String,
+}
+
+/// A period during which a node had one state, in percent of the displayed minute.
+struct Stripe {
+    state: StateColor,
+    from: String,
+    to: String,
+    width: String,
+    /// Whether the state originated at the stripe's node, and the stripe is wide enough for its letter.
+    has_letter: bool,
+    is_last: bool,
+}
+
+impl Stripe {
+    fn class(&self) -> String {
+        let colour = StateColor { is_old: false, ..self.state };
+        format!("{colour}{}", if self.is_last { " now" } else { "" })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/changes.html")]
+struct Changes<'a> {
+    around: &'a RenderContext,
+    changes: Vec<(ReplicationStatus, AuditRow)>,
+    has_peers: bool,
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/pulse.html")]
+struct HealthIndicator {
+    /// The CSS class of each node's status.
+    dots: Vec<&'static str>,
+    is_well: bool,
+    says: String,
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/advice.html")]
+struct Advice<'a> {
+    around: &'a RenderContext,
+    split: Option<PartitionNotice<'a>>,
+    /// The problems that this node reports, verbatim.
+    flaws: &'a [String],
+    /// The peers that report problems, by name.
+    peers: Vec<(&'a str, Vec<&'a Condition>)>,
+}
+
+/// The explanation of a network partition, with advice on where to look first.
+struct PartitionNotice<'a> {
+    lead: SafeHtml<'a>,
+    help: SafeHtml<'a>,
+}
+
+/// All the data from which the parts of the overview are rendered.
+pub(super) struct OverviewData<'a> {
+    pub(super) around: &'a RenderContext,
+    pub(super) history: &'a History,
+    pub(super) sample: &'a Sample,
+    /// Lines about the latest changes.
+    pub(super) changes: Vec<AuditRow>,
+    pub(super) flaws: &'a [String],
+}
+
+impl OverviewData<'_> {
+    /// Renders all parts, each with the id of its HTML element.
+    pub(super) fn parts(mut self) -> Vec<(&'static str, String)> {
+        let changes = std::mem::take(&mut self.changes);
+        let rows: Vec<NodeRow> = self.sample.nodes.iter().map(|node| self.row(node)).collect();
+        let (around, rows) = (self.around, &rows[..]);
+        vec![
+            ("truth", self.headline().to_string()),
+            (LIVE_REGION_ID, self.headline().plain()),
+            ("seen", self.seen().to_string()),
+            ("advice", html(&self.advice())),
+            ("mesh", Mesh::new(&around.text, rows).map(|mesh| html(&mesh)).unwrap_or_default()),
+            ("statuses", html(&Statuses { around, rows })),
+            ("trace", html(&Trace { around, rows })),
+            ("changes", html(&self.latest(changes))),
+            ("pulse", html(&self.pulse(rows))),
+        ]
+    }
+
+    /// The headline that sums up the state of the cluster.
+    pub(super) fn headline(&self) -> SafeHtml<'_> {
+        let (text, own) = (&self.around.text.cluster, self.own_name());
+        match &self.history.headline {
+            Headline::Alone => text.alone(own),
+            Headline::InSync(2) => text.both_same(),
+            Headline::InSync(count) => text.all_same(count),
+            Headline::Isolated => text.reaches_nobody(own),
+            Headline::Unreachable(names) => match &names[..] {
+                [name] => text.one_cut_off(name),
+                [one, other] => text.two_cut_off(one, other),
+                names => text.many_cut_off(names.len()),
+            },
+            Headline::NotReady(names) => match &names[..] {
+                [name] => text.one_not_ready(name),
+                names => text.many_not_ready(names.len()),
+            },
+            Headline::Behind(names) => match &names[..] {
+                [name] => text.one_behind(name),
+                names => text.many_behind(names.len()),
+            },
+        }
+    }
+
+    /// A short form of the headline that fits beside the menu.
+    fn pulse(&self, rows: &[NodeRow]) -> HealthIndicator {
+        let (text, headline) = (&self.around.text.cluster, &self.history.headline);
+        let alarms = rows.iter().filter(|row| row.status.health == Health::NeedsAttention).count();
+        let says = match headline {
+            Headline::Alone | Headline::InSync(_) if alarms > 0 => text.pulse_alarms(alarms),
+            Headline::Alone => text.pulse_alone(),
+            Headline::InSync(count) => text.pulse_same(count),
+            Headline::Isolated => text.pulse_nobody(),
+            Headline::Unreachable(names) => text.pulse_cut_off(names.len()),
+            Headline::NotReady(names) => text.pulse_not_ready(names.len()),
+            Headline::Behind(names) => text.pulse_behind(names.len()),
+        };
+        let has_dots = (2..=MAX_DRAWN).contains(&self.sample.nodes.len());
+        let dots = rows.iter().filter(|_| has_dots).map(|row| row.status.class()).collect();
+        let is_well =
+            matches!(headline, Headline::Alone | Headline::InSync(_)) && self.flaws.is_empty() && alarms == 0;
+        HealthIndicator { dots, is_well, says: says.to_string() }
+    }
+
+    /// Names the node whose view the page shows, and the time of the sample.
+    pub(super) fn seen(&self) -> SafeHtml<'_> {
+        let text = &self.around.text.cluster;
+        text.seen(self.own_name(), clock(&self.around.text, self.sample.now.wall))
+    }
+
+    fn advice(&self) -> Advice<'_> {
+        let text = &self.around.text.cluster;
+        let away: Vec<&str> =
+            self.sample.nodes.iter().filter(|node| node.is_unreachable).map(|node| &*node.name).collect();
+        let help = match self.history.headline {
+            Headline::Unreachable(_) => Some(text.split_help()),
+            Headline::Isolated => Some(text.split_help_alone(self.own_name())),
+            Headline::Alone | Headline::InSync(_) | Headline::NotReady(_) | Headline::Behind(_) => None,
+        };
+        let nodes = match &away[..] {
+            [names @ .., last] if !names.is_empty() => text.several(names.join(", "), last),
+            one => SafeHtml::escape(&one.concat()),
+        };
+        let split = help.map(|help| PartitionNotice { lead: text.split_lead(nodes), help });
+        let peers = self.sample.nodes.iter().filter(|node| node.peer.is_some());
+        let is_listed = |problem: &&Condition| !super::has_own_notice(problem);
+        let peers = peers.map(|node| (&*node.name, Vec::from_iter(node.problems().into_iter().filter(is_listed))));
+        let peers = peers.filter(|(_, problems)| !problems.is_empty());
+        Advice { around: self.around, split, flaws: self.flaws, peers: peers.collect() }
+    }
+
+    pub(super) fn row(&self, node: &NodeSample) -> NodeRow {
+        let (text, now) = (&self.around.text, self.sample.now.wall);
+        let last = node.peer.as_ref().and_then(|peer| peer.last_exchange);
+        let said = match last.filter(|_| node.is_unreachable) {
+            Some(last) => text.cluster.silent_since(clock(text, last)),
+            None if node.is_unreachable => text.cluster.never_heard(),
+            None => text.cluster.answers(),
+        };
+        NodeRow {
+            name: node.name.clone(),
+            is_self: node.peer.is_none(),
+            status: Status::new(text, self.history.health(node, self.sample.now.tick)),
+            state: self.shade_of(node.state, node.is_unreachable),
+            digest: node.state.map(|digest| digest.to_string()[..DIGEST_DIGITS].to_owned()).unwrap_or_default(),
+            stripes: self.stripes(node),
+            said: said.to_string(),
+            lag: node.peer.as_ref().map_or(0, |peer| peer.lag_ops),
+            clock: node.clock(),
+            round_trip: node.round_trip(text),
+            heard: last.map(|last| ago(text, last, now).to_string()).unwrap_or_default(),
+        }
+    }
+
+    fn stripes(&self, node: &NodeSample) -> Vec<Stripe> {
+        // The picture moves once a second, so that it is not sent more often.
+        let now = (self.sample.now.tick.0 / 1000 + 1) * 1000;
+        let place = |tick: u64| 100.0 - (now.saturating_sub(tick) as f64 * 100.0 / WINDOW_MS as f64).min(100.0);
+        let spans: Vec<&Span> = self.history.lane(node.id).collect();
+        let ends = spans.iter().skip(1).map(|next| place(next.from.0)).chain([100.0]);
+        let stripe = |(at, (span, to)): (usize, (&&Span, f64))| {
+            let from = place(span.from.0);
+            Stripe {
+                state: self.shade_of(span.state, span.is_unreachable),
+                from: format!("{from:.2}"),
+                to: format!("{to:.2}"),
+                width: format!("{:.2}", to - from),
+                has_letter: span.is_origin && to - from > 4.0,
+                is_last: at + 1 == spans.len(),
+            }
+        };
+        spans.iter().zip(ends).enumerate().map(stripe).collect()
+    }
+
+    fn latest(&self, lines: Vec<AuditRow>) -> Changes<'_> {
+        let nodes = &self.sample.nodes;
+        let held = |written: Wall| {
+            let dots: Vec<bool> = nodes.iter().map(|node| self.history.has(node, written)).collect();
+            let lacking: Vec<&str> =
+                nodes.iter().zip(&dots).filter(|(_, has)| !**has).map(|(node, _)| &*node.name).collect();
+            ReplicationStatus { lacking: lacking.join(", "), dots }
+        };
+        let changes = lines.into_iter().map(|line| (held(line.at), line)).collect();
+        Changes { around: self.around, changes, has_peers: nodes.len() > 1 }
+    }
+
+    fn own_name(&self) -> &str {
+        self.sample.nodes.iter().find(|node| node.peer.is_none()).map_or("", |node| &node.name)
+    }
+
+    fn shade_of(&self, state: Option<Digest>, is_old: bool) -> StateColor {
+        StateColor { place: self.history.letter(state), is_old }
+    }
+}
+
+impl NodeSample {
+    /// The offset between the peer's clock and this node's clock.
+    pub(super) fn clock(&self) -> String {
+        let offset = self.peer.as_ref().and_then(|peer| peer.clock_offset_ms);
+        let sign = |ms| match ms {
+            ..0 => "−",
+            0 => "",
+            1.. => "+",
+        };
+        offset.map(|ms| format!("{}{} ms", sign(ms), ms.abs())).unwrap_or_default()
+    }
+
+    pub(super) fn round_trip(&self, text: &Texts) -> String {
+        let took = self.peer.as_ref().and_then(|peer| peer.round_trip);
+        took.map(|took| format!("{} ms", text.number(took.as_secs_f64() * 1e3, 1))).unwrap_or_default()
+    }
+}
+
+fn html(part: &impl Template) -> String {
+    part.render().unwrap_or_default().trim().to_owned()
+}
+
+/// The time of a day to the second, in the zone of the reader.
+pub(in crate::http::console) fn clock(text: &Texts, at: Wall) -> SafeHtml<'static> {
+    SafeHtml::clock(at, &text.cluster.clock(time_of_day(at)))
+}
+
+/// How long ago something was.
+pub(super) fn ago(text: &Texts, at: Wall, now: Wall) -> SafeHtml<'_> {
+    let (text, seconds) = (&text.cluster, now.seconds().saturating_sub(at.seconds()) as usize);
+    match seconds {
+        0 => text.just_now(),
+        1..60 => text.seconds_ago(seconds),
+        60..3600 => text.minutes_ago(seconds / 60),
+        3600..172_800 => text.hours_ago(seconds / 3600),
+        _ => text.days_ago(seconds / 86_400),
+    }
+}

@@ -1,0 +1,101 @@
+//! The list of groups, with the number of members of each.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use symbolon_core::admin::{AddGroup, EditGroup, EditTarget};
+use symbolon_core::request::Refusal;
+use symbolon_core::state::{Group, View};
+
+use super::audit_format::url_safe;
+use super::frame::{Frame, MenuItem};
+use super::{Console, parameter};
+use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::{self, Edit};
+use crate::http::middleware::read;
+use crate::http::pages::response::{reject_form, render};
+
+/// Groups on one page.
+const PAGE_SIZE: usize = 50;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/groups", get(list, Need::VIEW).post(create, Need::CHANGE))
+}
+
+#[derive(Template)]
+#[template(path = "console/groups.html")]
+struct GroupsPage<'a> {
+    frame: Frame,
+    groups: Vec<GroupRow<'a>>,
+    /// The last group on this page, if another page follows.
+    next: Option<&'a str>,
+    /// The submitted values of the form for a new group, and their error.
+    name: &'a str,
+    description: &'a str,
+    problem: String,
+}
+
+struct GroupRow<'a> {
+    /// The key.
+    name: &'a str,
+    description: &'a str,
+    /// Whether the group's members administer the cluster.
+    is_of_administrators: bool,
+    members: usize,
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let (view, name) = (console.view(), parameter(&query, "name").unwrap_or_default());
+    render(&GroupsPage { name: &name, ..page(&console, &view, &query) })
+}
+
+fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
+    let after = parameter(query, "after").unwrap_or_default();
+    let sizes = console.app.user_index.group_sizes(&console.app, view);
+    let mut groups: Vec<GroupRow<'_>> = view
+        .all::<Group>(&after)
+        .take(PAGE_SIZE + 1)
+        .map(|(name, group)| GroupRow {
+            name,
+            description: group.description.as_deref().unwrap_or_default(),
+            is_of_administrators: &**name == view.admin_group(),
+            members: sizes.get(&**name).copied().unwrap_or_default(),
+        })
+        .collect();
+    let has_more = groups.len() > PAGE_SIZE;
+    groups.truncate(PAGE_SIZE);
+    let next = groups.last().map(|last| last.name).filter(|_| has_more);
+    let frame = console.frame(MenuItem::Groups, query);
+    GroupsPage { frame, groups, next, name: "", description: "", problem: String::new() }
+}
+
+async fn create(console: Console, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let object = EditTarget::Group(form.get("name").unwrap_or_default().to_owned());
+    Ok(edit_form::submit(&console.app, &form, object, |_| None, |edit| save_new(&console, edit)).await)
+}
+
+async fn save_new(console: &Console, edit: Arc<Edit>) -> Response {
+    let form = &edit.form;
+    let (name, description) = (form.get("name").unwrap_or_default(), form.get("description").unwrap_or_default());
+    let fields = json!({ "description": Some(description).filter(|text| !text.is_empty()) });
+    // `EditGroup` would edit an existing group of this name.
+    let exists = edit.view.get::<Group>(name).is_some();
+    let result = match exists {
+        true => Err(Refusal::Exists { what: "group", name: name.to_owned() }.into()),
+        false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
+    };
+    match result {
+        Ok((_, receipt)) => console.done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),
+        Err(error) => {
+            let view = console.view();
+            let page = GroupsPage { name, description, problem: error.message, ..page(console, &view, "") };
+            reject_form(&page).into_response()
+        }
+    }
+}

@@ -1,0 +1,19 @@
+//! Redirects to the start page: the overview for administrators, the user list for the help desk, and the app list
+//! for other users.
+
+use axum::response::Response;
+
+use super::ConsoleUser;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::pages::response::see_other;
+
+pub(super) fn routes() -> Routes {
+    ["/", "/ui", "/ui/"]
+        .into_iter()
+        .fold(Routes::new(), |routes, path| routes.route(path, get(redirect_home, Need::SIGNED_IN)))
+}
+
+async fn redirect_home(reader: ConsoleUser) -> Response {
+    let page = reader.first_page();
+    see_other(&reader.app.site().at(page))
+}

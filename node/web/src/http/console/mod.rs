@@ -1,0 +1,291 @@
+//! The pages under `/ui/`: the console for administrators, the user list for the help desk, and each user's app list.
+//! Each page has one source file and a template, and makes its changes through the same core request as the matching
+//! CLI command.
+
+#![allow(clippy::result_large_err, reason = "the error is the page that a browser gets instead, once for a request")]
+
+mod access_review;
+mod address;
+mod advanced;
+mod api_tokens;
+mod apps;
+mod audit;
+mod audit_export;
+mod audit_format;
+mod cached_index;
+mod chunked_body;
+mod claims;
+mod cluster;
+mod confirmation;
+mod conflicts;
+mod frame;
+mod group;
+mod groups;
+mod home;
+mod my_apps;
+mod rename;
+mod replication_status;
+mod routing;
+mod settings;
+mod users;
+mod zone;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use arc_swap::Guard;
+use axum::extract::{ConnectInfo, FromRequestParts};
+use axum::response::{IntoResponse, Response};
+use hyper::http::request::Parts;
+use hyper::{Method, StatusCode};
+use symbolon_core::admin::{EditTarget, EndAppAccess, Precondition, Principal, SetMembership};
+use symbolon_core::login::Session;
+use symbolon_core::oauth::RevokeConsent;
+use symbolon_core::request::{Actor, Question, Receipt, Refusal};
+use symbolon_core::state::{Client, View};
+
+pub(super) use self::apps::AppUsageIndex;
+pub(super) use self::cluster::ClusterMonitor;
+use self::frame::{Frame, MenuItem};
+pub(super) use self::users::UserSearchIndex;
+pub use self::users::users_csv;
+pub(super) use self::zone::browser_zone;
+use super::App;
+use super::admin::{self, Admin, Need};
+use super::edit_form::Edit;
+use super::pages::PageContext;
+use crate::http::login::session::{SameOrigin, open};
+use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::middleware::read::Wait;
+use crate::http::middleware::routing::Routes;
+use crate::http::pages::problem::{problem_page, unavailable_page};
+use crate::http::pages::response::see_other;
+
+pub(super) fn routes() -> Routes {
+    routing::Routes::new()
+        .merge(home::routes())
+        .merge(cluster::routes())
+        .merge(conflicts::routes())
+        .merge(audit::routes())
+        .merge(audit_export::routes())
+        .merge(advanced::routes())
+        .merge(address::routes())
+        .merge(settings::routes())
+        .merge(api_tokens::routes())
+        .merge(users::routes())
+        .merge(groups::routes())
+        .merge(group::routes())
+        .merge(rename::routes())
+        .merge(apps::routes())
+        .merge(access_review::routes())
+        .merge(my_apps::routes())
+        .into_inner()
+}
+
+/// The URL at which users open an app. `None` if a browser cannot open it.
+pub(super) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<String> {
+    apps::start_url(id, client, issuer)
+}
+
+/// A user who meets the route's [`Need`]. Users without a session sign in first, and come back.
+pub(super) struct ConsoleUser {
+    pub(super) app: PageContext,
+    pub(super) session: Session,
+    /// The page that was asked for.
+    path: String,
+    /// The requested path with its query string, to return to after a sign-in.
+    address: String,
+}
+
+/// A reader on a page for administrators or the help desk.
+pub(super) struct Console(ConsoleUser);
+
+impl std::ops::Deref for Console {
+    type Target = ConsoleUser;
+
+    fn deref(&self) -> &ConsoleUser {
+        &self.0
+    }
+}
+
+impl FromRequestParts<Arc<App>> for ConsoleUser {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ConsoleUser, Response> {
+        if !matches!(parts.method, Method::GET | Method::HEAD) {
+            SameOrigin::from_request_parts(parts, app).await.map_err(IntoResponse::into_response)?;
+        }
+        let pages = PageContext::new(app, &parts.headers, &parts.uri);
+        let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
+        let path = match parts.uri.path() {
+            "/" | "/ui" => "/ui/",
+            path => path,
+        };
+        let path = path.to_owned();
+        let address = parts.uri.query().map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
+        match open(app, &parts.headers, peer.unwrap_or_default()).await {
+            Ok(session) => {
+                if app.handle.view().is_admin(&session.user) {
+                    app.monitor_cluster().await;
+                }
+                let reader = ConsoleUser { app: pages, session, path, address };
+                reader.require(parts.extensions.get().copied().unwrap_or(Need::CHANGE.fresh())).map(|()| reader)
+            }
+            Err(none) if none.status == 401 => Err(sign_in_for(&pages, &address)),
+            Err(other) => Err(unavailable_page(&pages, &other.message)),
+        }
+    }
+}
+
+impl FromRequestParts<Arc<App>> for Console {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Console, Response> {
+        ConsoleUser::from_request_parts(parts, app).await.map(Console)
+    }
+}
+
+impl ConsoleUser {
+    pub(super) fn view(&self) -> Guard<Arc<View>> {
+        self.app.handle.view()
+    }
+
+    fn is_admin(&self) -> bool {
+        self.view().is_admin(&self.session.user)
+    }
+
+    fn is_helper(&self) -> bool {
+        self.view().is_helper(&self.session.user)
+    }
+
+    /// The page with which the reader begins.
+    fn first_page(&self) -> &'static str {
+        match (self.is_admin(), self.is_helper()) {
+            (true, _) => "/ui/overview",
+            (_, true) => "/ui/people",
+            (false, false) => "/ui/my-apps",
+        }
+    }
+
+    /// Builds the frame that surrounds every console page. `query` names the action that was just done.
+    pub(super) fn frame(&self, here: MenuItem, query: &str) -> Frame {
+        Frame::new(self, here, query)
+    }
+
+    fn refuse(&self) -> Response {
+        let user = Actor::User(self.session.user.clone());
+        self.app.note_refusal(&user, "administer", self.path.clone(), "not an administrator");
+        let (text, first) = (&self.app.text, self.app.site().at("/ui/"));
+        let lead = match self.is_helper() {
+            _ if self.view().has_withheld_role(&self.session.user) => text.person.own_role_withheld(first),
+            true => text.helping.not_yours_lead(first),
+            false => text.console.not_yours_lead(first),
+        };
+        problem_page(&self.app, StatusCode::FORBIDDEN, text.console.not_yours(), lead)
+    }
+
+    /// Checks the need of the requested route.
+    fn require(&self, need: Need) -> Result<(), Response> {
+        let (view, user) = (self.view(), Principal::from(Actor::User(self.session.user.clone())));
+        let needed = need.permissions(&view, "");
+        if !needed.is_empty() && user.require(&view, self.app.now(), needed).is_err() {
+            return Err(self.refuse());
+        }
+        need.recent.map_or(Ok(()), |_| self.require_recent_sign_in())
+    }
+
+    /// Redirects to the sign-in unless the reader signed in recently with all factors. Routes declare this with
+    /// [`Need::fresh`]. A handler calls it only if the request's content decides, or to preserve a form's input.
+    pub(super) fn require_recent_sign_in(&self) -> Result<(), Response> {
+        match self.session.may_grant_privileges(&self.view(), self.app.now()) {
+            true => Ok(()),
+            false => Err(sign_in_for(&self.app, &self.address)),
+        }
+    }
+}
+
+impl Console {
+    /// Requires a fresh sign-in before a user is added to a group that grants a role.
+    fn require_recent_sign_in_to_add_to(&self, group: &str) -> Result<(), Response> {
+        if self.view().confers_role(group) { self.require_recent_sign_in() } else { Ok(()) }
+    }
+
+    /// Makes a change as the administrators' routes do, and waits a moment for the nodes in reach. The error's
+    /// message is for the page that asked, in the language of its reader.
+    pub(super) async fn change<Q, T>(&self, question: Q, wait: &Wait) -> Result<(T, Receipt), super::ApiError>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+        T: Send + 'static,
+    {
+        let changed = admin::change(&self.app, Admin::of(&self.session), question, &wait.or_page_default()).await;
+        changed.map_err(|error| self.translated(error))
+    }
+
+    /// Like [`Console::change`], for a change that is derived from an edit's view.
+    async fn save<Q, T>(&self, edit: &Edit, question: Q) -> Result<(T, Receipt), super::ApiError>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+        T: Send + 'static,
+    {
+        self.save_with(edit, Admin::of(&self.session), question, &Wait::from_form(edit.form.get("wait"))).await
+    }
+
+    /// Like [`Console::save`], with the preconditions of `admin` and another wait.
+    async fn save_with<Q, T>(
+        &self,
+        edit: &Edit,
+        admin: Admin,
+        question: Q,
+        wait: &Wait,
+    ) -> Result<(T, Receipt), super::ApiError>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+        T: Send + 'static,
+    {
+        let wait = wait.or_page_default();
+        let change = |precondition| admin::change(&self.app, admin.with_precondition(precondition), question, &wait);
+        let saved = edit.commit(change).await;
+        if saved.as_ref().is_err_and(|error| error.error == "sign_in_again") && self.require_recent_sign_in().is_err()
+        {
+            edit.after_sign_in.get_or_init(|| self.address.clone());
+        }
+        saved.map_err(|error| self.translated(error))
+    }
+
+    /// Changes a membership that needs no confirmation in `view`. A role is granted only if that is still true.
+    async fn set_membership(&self, view: &View, change: SetMembership) -> Result<((), Receipt), super::ApiError> {
+        let mut admin = Admin::of(&self.session);
+        if change.belongs && view.confers_role(&change.group) {
+            admin = admin.with_precondition(Precondition::unchanged(EditTarget::User(change.user.clone()), view));
+        }
+        let changed = admin::change(&self.app, admin, change, &Wait::default().or_page_default()).await;
+        changed.map_err(|error| self.translated(error))
+    }
+
+    fn translated(&self, mut error: super::ApiError) -> super::ApiError {
+        error.message = self.app.text.say(&error.message).into_owned();
+        error
+    }
+
+    /// Revokes an app's access to a user's account.
+    async fn revoke_access(&self, user: String, client: String) -> Result<Receipt, Response> {
+        let question = EndAppAccess(RevokeConsent { user, client });
+        match admin::change(&self.app, Admin::of(&self.session), question, &Wait::default().or_brief()).await {
+            Ok(((), receipt)) => Ok(receipt),
+            Err(error) if error.status == 403 => Err(error.into_response()),
+            Err(error) => Err(unavailable_page(&self.app, &error.message)),
+        }
+    }
+
+    /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
+    /// [`frame`].
+    pub(super) fn done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
+        let query = replication_status::confirmation_query(&self.view(), done, receipt);
+        see_other(&format!("{}?{query}", self.app.site().at(path)))
+    }
+}
+
+fn parameter(query: &str, name: &str) -> Option<String> {
+    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query).unwrap_or_default();
+    pairs.into_iter().find(|(of, _)| of == name).map(|(_, value)| value)
+}

@@ -1,0 +1,120 @@
+//! The pages that rename a user or a group.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::{EditTarget, RenameGroup, RenameUser};
+use symbolon_core::request::Refusal;
+use symbolon_core::state::{Group, Namespace, View};
+
+use super::Console;
+use super::frame::{Frame, MenuItem};
+use super::users::{page_of, url_encode};
+use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::middleware::read::{self, PathParams};
+use crate::http::pages::response::{reject_form, render};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/people/{name}/rename", get(show_user_form, Need::VIEW).post(rename_user, Need::CHANGE))
+        .route("/ui/groups/{name}/rename", get(show_group_form, Need::VIEW).post(rename_group, Need::CHANGE))
+}
+
+#[derive(Template)]
+#[template(path = "console/rename.html")]
+struct RenamePage<'a> {
+    frame: Frame,
+    /// The original name, which apps receive.
+    key: &'a str,
+    current: String,
+    /// The page of the user or the group, without a trailing slash.
+    base: String,
+    back: String,
+    typed: String,
+    basis: FormBaseline,
+    problem: String,
+}
+
+/// The page of the user or the group.
+fn home(namespace: Namespace, key: &str) -> String {
+    match namespace {
+        Namespace::Users => page_of(key),
+        Namespace::Groups => format!("/ui/groups/{}", url_encode(key)),
+    }
+}
+
+fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
+    let owner = match namespace {
+        Namespace::Users => Snapshot::of_user(view, key),
+        Namespace::Groups => Snapshot::default(),
+    };
+    owner.text("name", view.current_name(namespace, key))
+}
+
+fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
+    let view = console.view();
+    let (exists, here) = match namespace {
+        Namespace::Users => (view.user(key).is_some(), MenuItem::People),
+        Namespace::Groups => (view.get::<Group>(key).is_some(), MenuItem::Groups),
+    };
+    if !exists {
+        return Err(ApiError::from(Refusal::not_found(namespace.noun(), key)).into_response());
+    }
+    let (frame, current) = (console.frame(here, ""), view.current_name(namespace, key).to_owned());
+    let back = frame.at(&home(namespace, key));
+    let base = back.trim_end_matches('/').to_owned();
+    let basis = snapshot(&view, namespace, key).basis();
+    Ok(RenamePage { frame, key, basis, typed: current.clone(), current, base, back, problem: String::new() })
+}
+
+async fn show_user_form(console: Console, PathParams(key): PathParams) -> Result<Response, Response> {
+    Ok(render(&page(&console, Namespace::Users, &key)?))
+}
+
+async fn show_group_form(console: Console, PathParams(key): PathParams) -> Result<Response, Response> {
+    Ok(render(&page(&console, Namespace::Groups, &key)?))
+}
+
+async fn rename_user(console: Console, PathParams(key): PathParams, request: Request) -> Result<Response, Response> {
+    rename(&console, Namespace::Users, &key, request).await
+}
+
+async fn rename_group(console: Console, PathParams(key): PathParams, request: Request) -> Result<Response, Response> {
+    rename(&console, Namespace::Groups, &key, request).await
+}
+
+async fn rename(console: &Console, namespace: Namespace, key: &str, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let object = match namespace {
+        Namespace::Users => EditTarget::User(key.to_owned()),
+        Namespace::Groups => EditTarget::Group(key.to_owned()),
+    };
+    let save = |edit| save(console, namespace, key, edit);
+    Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, namespace, key)), save).await)
+}
+
+async fn save(console: &Console, namespace: Namespace, key: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    let typed = edit.form.get("name").unwrap_or_default().trim().to_owned();
+    let (owner, name) = (key.to_owned(), typed.clone());
+    let renamed = match namespace {
+        Namespace::Users => console.save(&edit, RenameUser { user: owner, name }).await,
+        Namespace::Groups => console.save(&edit, RenameGroup { group: owner, name }).await,
+    };
+    match renamed {
+        Ok(((), receipt)) => Ok(console.done(&home(namespace, key), "saved", &receipt)),
+        Err(error) => {
+            let without_field = ["name: ", "nodes: "].iter().find_map(|field| error.message.strip_prefix(field));
+            let problem = without_field.unwrap_or(&error.message).to_owned();
+            Ok(reject_form(&RenamePage {
+                typed,
+                problem,
+                basis: edit.basis.clone(),
+                ..page(console, namespace, key)?
+            }))
+        }
+    }
+}

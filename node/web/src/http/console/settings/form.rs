@@ -1,0 +1,174 @@
+//! Which fields a settings form has, and in which order.
+
+use serde_json::{Value, json};
+use symbolon_api::presets::Preset;
+use symbolon_core::config::Policies;
+use symbolon_core::state::{GeneralSection, SectionName};
+use symbolon_server_base::config::options::OptionKind;
+
+use crate::settings::{self, Upload};
+
+/// A tab of the settings.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Area {
+    Site,
+    Mail,
+    Provider,
+    Directory,
+    Policies,
+    Keycloak,
+    General(GeneralSection),
+}
+
+/// The form of one section.
+pub(super) struct Form {
+    pub(super) area: Area,
+    /// The provider's name. For a new provider, it has not been validated.
+    pub(super) name: String,
+    /// The provider's `type`, which selects its fields.
+    pub(super) protocol: String,
+    /// Whether the form adds a provider.
+    pub(super) is_new: bool,
+    pub(super) preset: Option<&'static Preset>,
+}
+
+/// One field of a form.
+pub(super) struct FieldSpec {
+    pub(super) key: &'static str,
+    pub(super) control: Control,
+    pub(super) default: Value,
+    pub(super) is_advanced: bool,
+}
+
+/// How a field is edited.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Control {
+    Text,
+    Number,
+    Secret,
+    Checkbox,
+    Select(&'static [&'static str]),
+    /// A list, with one item per line.
+    Lines,
+    Pem,
+    Image,
+}
+
+impl Area {
+    pub(super) fn path(self) -> &'static str {
+        match self {
+            Area::Site => "/ui/settings",
+            Area::Mail => "/ui/settings/mail",
+            Area::Provider => "/ui/settings/providers",
+            Area::Directory => "/ui/settings/directory",
+            Area::Policies => "/ui/settings/policies",
+            Area::Keycloak => "/ui/settings/keycloak",
+            Area::General(GeneralSection::Accounts) => "/ui/settings/accounts",
+            Area::General(GeneralSection::Lifetimes) => "/ui/settings/lifetimes",
+            Area::General(GeneralSection::Backups) => "/ui/settings/backups",
+            Area::General(GeneralSection::Audit) => "/ui/settings/audit",
+        }
+    }
+}
+
+impl Form {
+    pub(super) fn of(area: Area) -> Form {
+        Form { area, name: String::new(), protocol: String::new(), is_new: false, preset: None }
+    }
+
+    /// Selects the preset with this name, if it is one for the form's area.
+    pub(super) fn with_preset(self, name: Option<&str>) -> Form {
+        let section = self.section();
+        let preset = name.and_then(Preset::find).filter(|preset| section.starts_with(preset.section));
+        Form { preset, ..self }
+    }
+
+    /// The section's name in the admin API.
+    pub(super) fn section(&self) -> String {
+        self.section_name().map_or_else(|| "policies".to_owned(), |name| name.to_string())
+    }
+
+    pub(super) fn section_name(&self) -> Option<SectionName> {
+        match self.area {
+            Area::Site => Some(SectionName::Pages),
+            Area::Mail => Some(SectionName::Mail),
+            Area::Provider => Some(SectionName::Upstream(self.name.clone())),
+            Area::Directory => Some(SectionName::Directory),
+            Area::Keycloak => Some(SectionName::Keycloak),
+            Area::General(section) => Some(SectionName::General(section)),
+            Area::Policies => None,
+        }
+    }
+
+    /// The path to which the form is submitted.
+    pub(super) fn action(&self) -> String {
+        match self.area == Area::Provider && !self.is_new {
+            true => format!("{}/{}", self.area.path(), self.name),
+            false => self.area.path().to_owned(),
+        }
+    }
+
+    /// The keys that most administrators need. All others are under "Advanced".
+    fn common(&self) -> Vec<&'static str> {
+        let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
+            (Area::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
+            (Area::Keycloak, _) => return vec!["realms", "base_url"],
+            (Area::Mail, _) => return vec!["server", "from", "user", "password"],
+            (Area::General(section), _) => return section.keys().map(|key| key.name).collect(),
+            (Area::Directory, _) => {
+                return vec!["urls", "bind_dn", "password", "people", "ca", "groups", "trust_email"];
+            }
+            (_, "github") => &[],
+            (_, "oauth2") => {
+                &["issuer", "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "scopes", "claims"]
+            }
+            _ => &["issuer"],
+        };
+        [&["title"], endpoints, &["client_id", "client_secret", "new_users", "trust_email", "allowed_groups"]]
+            .concat()
+    }
+
+    pub(super) fn specs(&self) -> Vec<FieldSpec> {
+        let Some(section) = self.section_name() else { return policies() };
+        let common = self.common();
+        let applies = |field: &settings::Field| {
+            field.key != "type" && (field.types.is_empty() || field.types.contains(&self.protocol.as_str()))
+        };
+        let spec = |field: settings::Field| FieldSpec {
+            key: field.key,
+            control: control(&field),
+            default: field.default_value(),
+            is_advanced: !common.contains(&field.key),
+        };
+        let mut specs: Vec<FieldSpec> = settings::fields(&section).into_iter().filter(applies).map(spec).collect();
+        specs.sort_by_key(|spec| common.iter().position(|key| *key == spec.key).unwrap_or(common.len()));
+        specs
+    }
+}
+
+fn control(field: &settings::Field) -> Control {
+    match (&field.upload, &field.kind) {
+        _ if field.is_secret => Control::Secret,
+        (Some(Upload::Pem), _) => Control::Pem,
+        (Some(Upload::Image), _) => Control::Image,
+        (None, OptionKind::Text | OptionKind::Path) => Control::Text,
+        (None, OptionKind::Flag) => Control::Checkbox,
+        (None, OptionKind::Number { .. }) => Control::Number,
+        (None, OptionKind::Choice(choices)) => Control::Select(choices),
+        (None, OptionKind::List) => Control::Lines,
+    }
+}
+
+fn policies() -> Vec<FieldSpec> {
+    let defaults = json!(Policies::default());
+    let fields = [
+        ("two_factor", Control::Select(&["off", "administrators", "everyone"])),
+        ("two_factor_groups", Control::Lines),
+        ("two_factor_grace_days", Control::Number),
+        ("check_passwords", Control::Checkbox),
+        ("min_password_length", Control::Number),
+        ("suspend_app_passwords", Control::Checkbox),
+        ("require_recent_sign_in", Control::Checkbox),
+    ];
+    fields.map(|(key, control)| FieldSpec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
+}

@@ -1,0 +1,217 @@
+//! Renders a settings form.
+
+use askama::Template;
+use axum::response::Response;
+use serde_json::Value;
+use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
+
+use super::draft::{Draft, TEST_INPUT};
+use super::form::{Area, Control, FieldSpec, Form};
+use super::presets::{self, PresetCard};
+use super::{labels, providers};
+use crate::http::console::Console;
+use crate::http::console::frame::{Frame, MenuItem};
+use crate::http::edit_form::{FieldKind, Snapshot};
+use crate::http::pages::response;
+use crate::i18n::{SafeHtml, Texts};
+
+/// Why a form is shown again.
+pub(super) enum Outcome {
+    None,
+    Refused,
+    SignInAgain,
+    Tested(SettingsTestResult),
+}
+
+#[derive(Template)]
+#[template(path = "console/settings/form.html")]
+struct FormPage<'a> {
+    frame: Frame,
+    form: &'a Form,
+    draft: &'a Draft,
+    outcome: Outcome,
+    title: SafeHtml<'a>,
+    lead: SafeHtml<'a>,
+    warnings: Vec<SafeHtml<'a>>,
+    /// Whether this node's file overrides the section.
+    is_read_only: bool,
+    can_remove: bool,
+    presets: Vec<PresetCard<'a>>,
+    hints: Vec<SafeHtml<'a>>,
+    /// A provider's redirect URI, up to its name.
+    redirect_base: String,
+    common: Vec<Input<'a>>,
+    advanced: Vec<Input<'a>>,
+    same_users: Option<Input<'a>>,
+    test_input: Option<Input<'a>>,
+}
+
+/// A control with its label, and with its help or error.
+#[derive(Template)]
+#[template(path = "console/settings/input.html")]
+struct Input<'a> {
+    text: &'a Texts,
+    key: &'a str,
+    control: Control,
+    label: SafeHtml<'a>,
+    help: SafeHtml<'a>,
+    value: String,
+    problem: Option<&'a String>,
+    /// For a secret or an image: whether one is stored, is to be removed, or is carried from an earlier request.
+    is_stored: bool,
+    is_removed: bool,
+    carried: Option<&'a String>,
+}
+
+impl<'a> Input<'a> {
+    fn new(
+        text: &'a Texts,
+        draft: &'a Draft,
+        key: &'a str,
+        [label, help]: [SafeHtml<'a>; 2],
+        value: String,
+    ) -> Input<'a> {
+        let (problem, carried) = (draft.problems.get(key), draft.carried.get(key));
+        let is_removed = draft.values.get(key).is_some_and(Value::is_null);
+        Input {
+            text,
+            key,
+            control: Control::Text,
+            label,
+            help,
+            value,
+            problem,
+            is_stored: false,
+            is_removed,
+            carried,
+        }
+    }
+
+    /// The attributes that all controls have. Keys are constants that need no escaping.
+    fn attributes(&self) -> String {
+        let key = self.key;
+        let mut all =
+            vec![format!("id=\"{key}\""), format!("name=\"{key}\""), format!("aria-describedby=\"{key}-help\"")];
+        if self.problem.is_some() {
+            all.extend(["aria-invalid=\"true\"".to_owned(), "autofocus".to_owned()]);
+        }
+        all.join(" ")
+    }
+
+    fn options(&self) -> Vec<(&'static str, SafeHtml<'a>, bool)> {
+        let Control::Select(choices) = self.control else { return Vec::new() };
+        choices.iter().map(|choice| (*choice, labels::choice(self.text, choice), *choice == self.value)).collect()
+    }
+}
+
+impl FormPage<'_> {
+    fn is_advanced_open(&self) -> bool {
+        self.is_read_only || self.advanced.iter().any(|input| input.problem.is_some())
+    }
+
+    fn general_problem(&self) -> &str {
+        self.draft.problems.get("").map_or("", String::as_str)
+    }
+
+    /// The badge's class and label for one node.
+    fn status(&self, node: &NodeTestResult) -> (&'static str, SafeHtml<'_>) {
+        let text = &self.frame.text.settings;
+        match node.status.as_str() {
+            "passed" => ("ok", text.passed()),
+            "unreachable" => ("warn", text.unreachable()),
+            "unsupported" => ("off", text.unsupported()),
+            _ => ("bad", text.failed()),
+        }
+    }
+
+    fn details(&self, node: &NodeTestResult) -> Vec<SafeHtml<'static>> {
+        node.detail.lines().map(|line| SafeHtml::with_code(&self.frame.text.say(line))).collect()
+    }
+}
+
+/// A value as it appears in a control. A checked checkbox has a value that is not empty.
+fn display_value(value: &Value) -> String {
+    match value {
+        Value::Null | Value::Bool(false) => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(display_value).collect::<Vec<_>>().join("\n"),
+        other => other.to_string(),
+    }
+}
+
+/// The stored values of a form's fields. Secrets and images are sent only when they are changed.
+pub(super) fn snapshot(text: &Texts, form: &Form, section: &SettingsSection) -> Snapshot {
+    form.specs().iter().fold(Snapshot::default().filtering(["allowed_groups"]), |all, spec| {
+        let kind = match spec.control {
+            Control::Secret | Control::Image => return all,
+            Control::Checkbox => FieldKind::Checkbox,
+            Control::Lines => FieldKind::Lines,
+            Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
+        };
+        let [label, _] = labels::field(text, form.area, spec.key);
+        all.field(spec.key, kind, &display_value(section.values.get(spec.key).unwrap_or(&spec.default)))
+            .labeled(label)
+    })
+}
+
+pub(super) fn render(
+    console: &Console,
+    form: &Form,
+    section: &SettingsSection,
+    draft: &Draft,
+    outcome: Outcome,
+    query: &str,
+) -> Response {
+    let (text, frame) = (&*console.app.text, console.frame(MenuItem::Settings, query));
+    let input = |spec: &FieldSpec| {
+        let value = match spec.control {
+            Control::Secret | Control::Image => String::new(),
+            _ => display_value(draft.values.get(spec.key).unwrap_or(&spec.default)),
+        };
+        let is_stored = section.secrets.contains(spec.key)
+            || spec.control == Control::Image && section.values.contains_key(spec.key);
+        let words = labels::field(text, form.area, spec.key);
+        Input { control: spec.control, is_stored, ..Input::new(text, draft, spec.key, words, value) }
+    };
+    let (specs, own) = (form.specs(), &text.settings);
+    let name = [text.settings_provider.name(), text.settings_provider.name_help()];
+    let name = form.is_new.then(|| Input::new(text, draft, "name", name, form.name.clone()));
+    let same_users = draft.same_users.map(|is_checked| Input {
+        control: Control::Checkbox,
+        ..Input::new(
+            text,
+            draft,
+            "same_users",
+            [own.same_users(), own.same_users_help()],
+            display_value(&is_checked.into()),
+        )
+    });
+    let test_input = match form.area {
+        Area::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
+        Area::Directory => Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()]),
+        Area::Site | Area::Provider | Area::Policies | Area::Keycloak | Area::General(_) => None,
+    };
+    let offers_presets = form.area == Area::Directory && section.source == "default";
+    let presets = if offers_presets { presets::cards(text, "directory", query) } else { Vec::new() };
+    let is_preset_applied = form.preset.is_some() && presets.iter().all(|card| card.problem.is_empty());
+    let hints = form.preset.filter(|_| is_preset_applied).map_or(&[][..], |preset| preset.hints);
+    let [title, lead] = labels::heading(text, form);
+    response::render(&FormPage {
+        presets: if is_preset_applied || !matches!(outcome, Outcome::None) { Vec::new() } else { presets },
+        hints: hints.iter().map(|hint| SafeHtml::with_code(&text.say(hint))).collect(),
+        warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.say(warning))).collect(),
+        is_read_only: section.source == "file",
+        can_remove: section.source == "cluster" && matches!(form.area, Area::Mail | Area::Directory | Area::Provider),
+        redirect_base: providers::redirect_base(console),
+        common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
+        advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),
+        test_input: test_input.map(|words| Input::new(text, draft, TEST_INPUT, words, draft.test_input.clone())),
+        same_users,
+        frame,
+        form,
+        draft,
+        outcome,
+        title,
+        lead,
+    })
+}

@@ -1,0 +1,72 @@
+//! Removes the mail server, the directory or a provider, after a confirmation.
+
+use axum::response::IntoResponse;
+use hyper::Method;
+
+use super::form::{Area, Form};
+use super::{Page, providers};
+use crate::http::admin::{self, Admin};
+use crate::http::console::Console;
+use crate::http::console::confirmation::ConfirmActionPage;
+use crate::http::console::frame::MenuItem;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::FormBaseline;
+use crate::http::middleware::read::{PathParams, Wait};
+use crate::http::pages::response::{reject_form, render};
+
+pub(super) fn routes() -> Routes {
+    let section = |area| {
+        let handler = move |console: Console, method: Method| remove(console, method, Form::of(area));
+        get(handler, Need::VIEW.fresh()).post(handler, Need::CHANGE.fresh())
+    };
+    Routes::new()
+        .route("/ui/settings/mail/remove", section(Area::Mail))
+        .route("/ui/settings/directory/remove", section(Area::Directory))
+        .route(
+            "/ui/settings/providers/{name}/remove",
+            get(provider, Need::VIEW.fresh()).post(provider, Need::CHANGE.fresh()),
+        )
+}
+
+async fn provider(console: Console, method: Method, PathParams(name): PathParams) -> Page {
+    let form = providers::existing(&console, name)?;
+    remove(console, method, form).await
+}
+
+async fn remove(console: Console, method: Method, form: Form) -> Page {
+    if method != Method::POST {
+        return Ok(render(&question(&console, &form, String::new())));
+    }
+    let admin =
+        Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
+    Ok(
+        match admin::settings::remove(&console.app, admin, &form.section(), &Wait::default().or_page_default()).await
+        {
+            Ok(receipt) => console.done(form.area.path(), "deleted", &receipt),
+            Err(error) => reject_form(&question(&console, &form, console.app.text.say(&error.message).into_owned())),
+        },
+    )
+}
+
+fn question<'a>(console: &'a Console, form: &Form, problem: String) -> ConfirmActionPage<'a> {
+    let (text, frame) = (&console.app.text, console.frame(MenuItem::Settings, ""));
+    let (headline, effect) = match form.area {
+        Area::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),
+        Area::Directory => (text.settings_directory.remove(), text.settings_directory.remove_effect()),
+        _ => (text.settings_provider.remove(&form.name), text.settings_provider.remove_effect()),
+    };
+    let back = frame.at(&form.action());
+    ConfirmActionPage {
+        warning: None,
+        basis: FormBaseline::default(),
+        frame,
+        headline,
+        points: vec![effect],
+        last: text.settings.remove_final(),
+        button: text.settings.remove(),
+        is_final: true,
+        address: format!("{back}/remove"),
+        back,
+        problem,
+    }
+}

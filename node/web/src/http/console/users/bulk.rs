@@ -1,0 +1,199 @@
+//! Confirms and runs an action on many users.
+//!
+//! No node stores the job. Each page carries it, encrypted for the session, and each request advances it for a few
+//! seconds. Any node can therefore continue it, and the session is checked again for every change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+use symbolon_api::bulk::{BulkAction, BulkRequest, BulkResult};
+use symbolon_core::admin::UserStatus;
+use symbolon_core::login::PendingInvitation;
+use symbolon_core::state::{Group, View};
+
+use super::super::Console;
+use super::export::{self, download, users_csv};
+use super::filter::UserListFilter;
+use super::import::{open, seal};
+use super::{bulk_pages, list};
+use crate::http::ApiError;
+use crate::http::admin::Admin;
+use crate::http::admin::bulk::{perform, reason, summary};
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::pages::response::see_other;
+
+pub(super) const PAGE: &str = "/ui/bulk";
+/// The number of users in a job. With their links, the form stays below the 1 MiB that proxies commonly accept.
+pub(super) const MAX_JOB_USERS: usize = 1000;
+const MAX_FORM_BYTES: usize = 4 << 20;
+/// A request starts no further user after this time.
+const STEP: Duration = Duration::from_secs(3);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route(PAGE, get(leave, Need::VIEW).post(submit, Need::CHANGE))
+        .route("/ui/bulk/export", get(export::export, Need::VIEW))
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Job {
+    /// The name of the action, or `update` for a file.
+    pub(super) action: String,
+    pub(super) items: Vec<Item>,
+    /// The number of users that the same file created.
+    pub(super) created: usize,
+    /// The invitations to offer afterwards.
+    pub(super) invitations: Vec<BulkRequest>,
+    pub(super) has_unreplicated_revocation: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Item {
+    pub(super) request: BulkRequest,
+    /// Its outcome is empty before the first attempt.
+    pub(super) result: BulkResult,
+}
+
+impl Item {
+    pub(super) fn is_deferred(&self) -> bool {
+        self.result.outcome == "deferred"
+    }
+
+    pub(super) fn is_waiting(&self) -> bool {
+        self.result.outcome.is_empty() || self.is_deferred()
+    }
+}
+
+impl Job {
+    pub(super) fn new(action: &str, requests: impl IntoIterator<Item = BulkRequest>) -> Job {
+        let items = requests.into_iter().map(|request| Item { request, result: BulkResult::default() }).collect();
+        Job { action: action.to_owned(), items, ..Job::default() }
+    }
+
+    pub(super) fn seal(&self, console: &Console) -> Result<String, ApiError> {
+        seal(console, PAGE, self)
+    }
+
+    /// Works on the waiting users until the time is up or the mail server defers a message, and shows the progress.
+    pub(super) async fn advance(mut self, console: &Console) -> Result<Response, ApiError> {
+        let started = tokio::time::Instant::now();
+        for item in &mut self.items {
+            if !item.is_waiting() {
+                continue;
+            }
+            let was_deferred = item.is_deferred();
+            item.result =
+                match perform(&console.app, Admin::of(&console.session), &item.request, Wait::default()).await {
+                    Ok((result, _)) if was_deferred && result.outcome == "deferred" => {
+                        BulkResult::new("failed", &result.detail)
+                    }
+                    Ok((result, receipt)) => {
+                        self.has_unreplicated_revocation |= receipt.is_unreplicated_revocation();
+                        result
+                    }
+                    Err(error) => BulkResult::new("failed", &reason(&error.message)),
+                };
+            if item.is_deferred() || started.elapsed() >= STEP {
+                break;
+            }
+        }
+        bulk_pages::progress(console, &self)
+    }
+}
+
+/// The invitations for those of these users who are enabled, but cannot sign in.
+pub(super) fn invitations(console: &Console, names: &[String]) -> Vec<BulkRequest> {
+    let (view, now) = (console.view(), console.app.now());
+    let invitation = |typed: &String| {
+        let name = view.find_user(typed).filter(|name| UserStatus::NotSetUp.matches(&view, name, now))?;
+        let (sub, action) = (view.user(&name)?.sub.to_string(), BulkAction::Invite { replaces: None });
+        Some(BulkRequest { username: name.to_string(), sub, action })
+    };
+    names.iter().filter_map(invitation).collect()
+}
+
+/// The value of a user's checkbox.
+pub(super) fn checkbox_value(view: &View, name: &str) -> String {
+    view.user(name).map(|user| format!("{}:{name}", user.sub)).unwrap_or_default()
+}
+
+/// A browser arrives here if its session ended during a job.
+async fn leave(console: Console) -> Response {
+    see_other(&console.app.site().at("/ui/people?again=1"))
+}
+
+async fn submit(console: Console, request: Request) -> Result<Response, ApiError> {
+    let form = FormFields::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?)?;
+    let job: Option<Job> = form.get("job").and_then(|sealed| open(&console, PAGE, sealed));
+    let action = job.as_ref().map_or(form.get("action").unwrap_or_default(), |job| job.action.as_str());
+    let filter = form.get("filter").unwrap_or_default();
+    // As for one user, links and email addresses require a recent sign-in.
+    if ["invite", "resend", "update"].contains(&action) && console.require_recent_sign_in().is_err() {
+        return Ok(sign_in_for(&console.app, &format!("/ui/people?again=1&{filter}")));
+    }
+    match job {
+        Some(job) if form.get("download").is_some() => Ok(bulk_pages::results_file(&console, &job)),
+        Some(mut job) => {
+            let is_retried = |item: &&mut Item| form.get("retry").is_some() && item.result.outcome == "failed";
+            job.items.iter_mut().filter(is_retried).for_each(|item| item.result = BulkResult::default());
+            job.advance(&console).await
+        }
+        None if form.get("job").is_some() => Ok(leave(console).await),
+        None if form.get("action") == Some("export") && form.get("all").is_some() => {
+            export::export(console, RawQuery(Some(filter.to_owned()))).await
+        }
+        None => match prepare(&console, &form).await {
+            Err(error) if error.status == 400 => Ok(list::refused(&console, &form, error.message).await),
+            other => Ok(other.into_response()),
+        },
+    }
+}
+
+/// Responds to the form of the user list with a confirmation page, or with an export.
+async fn prepare(console: &Console, form: &FormFields) -> Result<Response, ApiError> {
+    let (view, now, text) = (Arc::clone(&console.view()), console.app.now(), &console.app.text.bulk);
+    let invalid = |problem: String| ApiError::new(400, "invalid", problem);
+    let selection = selection(console, &view, form).await?;
+    if selection.len() > MAX_JOB_USERS {
+        return Err(invalid(text.too_many(MAX_JOB_USERS).plain()));
+    }
+    let users: Option<Vec<(&str, &str)>> = selection.iter().map(|value| value.split_once(':')).collect();
+    let users = users.filter(|users| !users.is_empty()).ok_or_else(|| invalid(text.none_selected().plain()))?;
+    let (action, group) = (form.get("action").unwrap_or_default(), form.get("target").unwrap_or_default().trim());
+    if action.ends_with("-group") && view.get::<Group>(view.group_key(group)).is_none() {
+        return Err(invalid(text.no_group().plain()));
+    }
+    if action == "export" {
+        let users = Vec::from_iter(users.iter().filter_map(|(_, name)| summary(&view, name, now)));
+        return Ok(download(console, "users", users_csv(&users, &console.app.text.language).into()));
+    }
+    let request = |(sub, name): (&str, &str)| {
+        let invited_ms = PendingInvitation::of(&view, name, now).map(|pending| pending.created.0);
+        let action = BulkAction::named(action, group, invited_ms)?;
+        Some(BulkRequest { username: name.to_owned(), sub: sub.to_owned(), action })
+    };
+    let requests: Option<Vec<BulkRequest>> = users.into_iter().map(request).collect();
+    let job = Job::new(action, requests.ok_or_else(|| invalid(text.none_selected().plain()))?);
+    bulk_pages::confirmation(console, &job, group, form.get("filter").unwrap_or_default())
+}
+
+/// The checkbox values of the selected users. The search ends once there are too many.
+async fn selection(console: &Console, view: &View, form: &FormFields) -> Result<Vec<String>, ApiError> {
+    if form.get("all").is_none() {
+        return Ok(form.all("user").map(str::to_owned).collect());
+    }
+    let filter = UserListFilter::read(console, view, form.get("filter").unwrap_or_default()).checked()?;
+    let (mut selection, mut next) = (Vec::new(), Some(String::new()));
+    while let Some(after) = next.filter(|_| selection.len() <= MAX_JOB_USERS) {
+        let matches = filter.scan(console, view, &after, MAX_JOB_USERS + 1);
+        selection.extend(matches.users.iter().map(|name| checkbox_value(view, name)));
+        next = matches.stopped_at;
+        tokio::task::yield_now().await;
+    }
+    Ok(selection)
+}

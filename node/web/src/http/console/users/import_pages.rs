@@ -1,0 +1,135 @@
+//! The preview and the result of a CSV import. Neither page contains a password or a hash.
+
+use askama::Template;
+use serde_json::Value;
+use symbolon_api::bulk::BulkRequest;
+use symbolon_api::import::{ImportReport, ImportedUser, Note};
+use symbolon_import::Source;
+use symbolon_import::csv::{self, Column};
+
+use super::super::frame::Frame;
+use super::bulk_pages::InvitationOffer;
+use crate::i18n::SafeHtml;
+
+/// The number of users in the preview, and of names before a notice.
+const SHOWN_USERS: usize = 10;
+/// The maximum number of a user's groups, and of columns in the preview.
+const SHOWN_NAMES: usize = 50;
+
+#[derive(Template)]
+#[template(path = "console/users/import-preview.html")]
+pub(super) struct PreviewPage {
+    frame: Frame,
+    /// The header and the field name of each imported column.
+    columns: Vec<(String, String)>,
+    first_users: Vec<UserRow>,
+    notes: Vec<Note>,
+    pub(super) report: ImportReport,
+    /// The groups of the file that exist already, and that the users would join.
+    pub(super) existing_groups: Vec<String>,
+    /// The encrypted file, if there is something to confirm.
+    pub(super) sealed: Option<String>,
+    /// The encrypted comparison with the existing users, if they are to be updated.
+    pub(super) sealed_plan: Option<String>,
+    pub(super) updates: Vec<BulkRequest>,
+}
+
+struct UserRow {
+    username: String,
+    /// The display name and the email address.
+    details: Vec<String>,
+    groups: Vec<String>,
+    is_disabled: bool,
+    has_password: bool,
+}
+
+impl UserRow {
+    fn of(user: &ImportedUser) -> UserRow {
+        let claims = ["name", "email"].into_iter().filter_map(|claim| user.profile.get(claim));
+        UserRow {
+            username: user.name.clone(),
+            details: claims.filter_map(Value::as_str).map(str::to_owned).collect(),
+            groups: user.groups.iter().take(SHOWN_NAMES).cloned().collect(),
+            is_disabled: user.disabled,
+            has_password: user.password.is_some() || user.password_hash.is_some(),
+        }
+    }
+}
+
+impl PreviewPage {
+    pub(super) fn new(frame: Frame, columns: Vec<Column>) -> PreviewPage {
+        let imported = columns.into_iter().filter_map(|column| Some((column.header, column.field?.to_string())));
+        PreviewPage {
+            frame,
+            columns: imported.take(SHOWN_NAMES).collect(),
+            first_users: Vec::new(),
+            notes: Vec::new(),
+            report: ImportReport::default(),
+            existing_groups: Vec::new(),
+            sealed: None,
+            sealed_plan: None,
+            updates: Vec::new(),
+        }
+    }
+
+    pub(super) fn describe(&mut self, source: &Source) {
+        self.first_users = source.records.users.iter().take(SHOWN_USERS).map(UserRow::of).collect();
+        self.notes.clone_from(&source.notes);
+        self.notes.extend(source.email_warning());
+    }
+
+    /// A note in the reader's language, after its row number.
+    fn explain(&self, note: &Note) -> SafeHtml<'_> {
+        let message = SafeHtml::with_code(&self.frame.text.say(&note.message));
+        match csv::row_of(&note.location) {
+            Some(row) => self.frame.text.import.in_row(row, message),
+            None => message,
+        }
+    }
+
+    fn all_notes(&self) -> Vec<SafeHtml<'_>> {
+        let mut notes: Vec<SafeHtml<'_>> = self.notes.iter().map(|note| self.explain(note)).collect();
+        notes.extend(notices(&self.frame, &self.report));
+        notes
+    }
+
+    /// Whether an error recommends an option that only the command has.
+    fn mentions_options(&self) -> bool {
+        self.report.errors.iter().any(|error| error.message.contains(" --"))
+    }
+
+    fn join_label(&self) -> SafeHtml<'_> {
+        self.frame.text.import.join(self.existing_groups.join(", "))
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/users/import-result.html")]
+pub(super) struct ResultPage {
+    pub(super) frame: Frame,
+    pub(super) report: ImportReport,
+    pub(super) offer: Option<InvitationOffer>,
+}
+
+impl ResultPage {
+    fn all_notes(&self) -> Vec<SafeHtml<'_>> {
+        notices(&self.frame, &self.report)
+    }
+}
+
+/// Each distinct notice, after the first names that it applies to. Users without a password get invitations instead.
+fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<SafeHtml<'a>> {
+    let line = |(message, names): (&str, Vec<&str>)| {
+        let shown = SafeHtml::escape(&names[..names.len().min(SHOWN_USERS)].join(", "));
+        let more = (names.len() > SHOWN_USERS).then(|| frame.text.people.more_groups(names.len() - SHOWN_USERS));
+        frame.text.import.about(
+            SafeHtml::join([shown].into_iter().chain(more), " "),
+            SafeHtml::with_code(&frame.text.say(message)),
+        )
+    };
+    let mut notices = report.grouped_notices();
+    if let Some(notice) = report.notices.iter().find(|notice| notice.code == "no_password") {
+        notices.remove(notice.message.as_str());
+    }
+    notices.into_iter().map(line).collect()
+}

@@ -1,0 +1,227 @@
+//! The pages that list, create and revoke reusable invitation links.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use symbolon_api::invitations::InvitationResponse;
+use symbolon_core::admin::{CreateInvitation, NewInvitation, RevokeInvitation};
+use symbolon_core::config::{MAX_INVITATION_USES, MAX_USER_INVITATION_TTL};
+use symbolon_core::request::{Actor, Refusal};
+use symbolon_core::state::{InvitationStatus, UserInvitation, View};
+use symbolon_core::time::Wall;
+
+use super::super::apps::is_loopback;
+use super::super::confirmation::ConfirmActionPage;
+use super::super::frame::{Frame, MenuItem};
+use super::super::replication_status::{self, ReplicationStatus};
+use super::super::{Console, address, parameter};
+use super::invite::{GroupChoice, choices};
+use super::{FormProblem, SAVED_FORM_PARAM, page_of, require_recent_with};
+use crate::http::ApiError;
+use crate::http::admin::invitations::describe;
+use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::FormBaseline;
+use crate::http::login::sign_in_pages::MAX_BYTES;
+use crate::http::middleware::read::{self, FormFields, PathParams, Wait};
+use crate::http::pages::response::{reject_form, render};
+use crate::i18n::SafeHtml;
+
+const LIST: &str = "/ui/invitations";
+const NEW: &str = "/ui/invitations/new";
+const DAY_S: u64 = 24 * 3600;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route(LIST, get(list, Need::VIEW))
+        .route(NEW, get(show_form, Need::VIEW.fresh()).post(create, Need::CHANGE))
+        .route("/ui/invitations/{id}/revoke", get(confirm, Need::VIEW).post(revoke, Need::CHANGE))
+}
+
+#[derive(Template)]
+#[template(path = "console/users/invitations.html")]
+struct ListPage {
+    frame: Frame,
+    rows: Vec<Row>,
+}
+
+struct Row {
+    status: InvitationStatus,
+    expires: Wall,
+    invitation: InvitationResponse,
+}
+
+impl Row {
+    fn is_open(&self) -> bool {
+        self.status == InvitationStatus::Open
+    }
+
+    fn name(&self) -> &str {
+        if self.invitation.description.is_empty() { &self.invitation.id } else { &self.invitation.description }
+    }
+}
+
+impl ListPage {
+    fn status(&self, row: &Row) -> SafeHtml<'_> {
+        let text = &self.frame.text.invitations;
+        match row.status {
+            InvitationStatus::Open => text.open(),
+            InvitationStatus::Revoked => text.revoked(),
+            InvitationStatus::UsedUp => text.used_up(),
+            InvitationStatus::Expired => text.expired(),
+            InvitationStatus::Invalidated => text.invalidated(),
+        }
+    }
+
+    fn uses(&self, row: &Row) -> SafeHtml<'_> {
+        self.frame.text.invitations.uses_of(row.invitation.uses, row.invitation.max_uses as usize)
+    }
+
+    fn expiry(&self, row: &Row) -> SafeHtml<'static> {
+        self.frame.time(row.expires)
+    }
+
+    fn user_page(&self, user: &str) -> String {
+        self.frame.at(&page_of(user))
+    }
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
+    let (view, now) = (console.view(), console.app.now());
+    let row = |id: &str, invitation: &UserInvitation| Row {
+        status: view.invitation_status(id, invitation, now),
+        expires: invitation.expires,
+        invitation: describe(&view, id, invitation, now),
+    };
+    let mut rows: Vec<Row> = view.all::<UserInvitation>("").map(|(id, invitation)| row(id, invitation)).collect();
+    rows.sort_by_key(|row| Reverse((row.is_open(), row.invitation.created)));
+    render(&ListPage { frame: console.frame(MenuItem::People, &query.unwrap_or_default()), rows })
+}
+
+#[derive(Template)]
+#[template(path = "console/users/invitation-new.html")]
+struct NewPage<'a> {
+    frame: Frame,
+    typed: InvitationForm,
+    groups: Vec<GroupChoice<'a>>,
+    most_uses: usize,
+    most_days: usize,
+    /// The page for changing the issuer URL, if the link would point to a loopback address.
+    address_page: Option<String>,
+    problem: FormProblem,
+}
+
+/// The form's entries, as they were typed.
+struct InvitationForm {
+    description: String,
+    uses: String,
+    days: String,
+    groups: BTreeSet<String>,
+}
+
+impl InvitationForm {
+    fn read(form: &FormFields) -> InvitationForm {
+        let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
+        let groups = form.all("group").map(str::to_owned).collect();
+        InvitationForm { description: field("description"), uses: field("uses"), days: field("days"), groups }
+    }
+}
+
+impl Default for InvitationForm {
+    fn default() -> InvitationForm {
+        InvitationForm { description: String::new(), uses: "1".into(), days: "7".into(), groups: BTreeSet::new() }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/users/invitation-link.html")]
+struct LinkPage<'a> {
+    frame: Frame,
+    id: &'a str,
+    link: &'a str,
+    max_uses: u32,
+    expires: SafeHtml<'static>,
+    /// The nodes that have the invitation; `None` on a lone node.
+    held: Option<ReplicationStatus>,
+}
+
+fn form_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
+    let mut groups = choices(console, view, &typed.groups);
+    groups.retain(|group| view.may_preset_group(group.name));
+    let frame = console.frame(MenuItem::People, "");
+    let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
+    let (most_uses, most_days) = (MAX_INVITATION_USES as usize, (MAX_USER_INVITATION_TTL.as_secs() / DAY_S) as usize);
+    NewPage { frame, typed, groups, most_uses, most_days, address_page, problem }
+}
+
+/// The form, with the entries from before a repeated sign-in if there are any.
+async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
+    let typed = parameter(&query.unwrap_or_default(), SAVED_FORM_PARAM)
+        .and_then(|form| FormFields::parse(form.as_bytes()).ok());
+    let typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
+    Ok(render(&form_page(&console, &console.view(), typed, FormProblem::default())))
+}
+
+async fn create(console: Console, request: Request) -> Result<Response, Response> {
+    let body =
+        read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
+    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
+    require_recent_with(&console, NEW, &body)?;
+    let typed = InvitationForm::read(&form);
+    // The core refuses zero with the allowed range, which is also the right message for text that is not a number.
+    let [max_uses, days] = [&typed.uses, &typed.days].map(|number| number.parse::<u32>().unwrap_or(0));
+    let question = CreateInvitation {
+        description: typed.description.clone(),
+        lifetime: Duration::from_secs(u64::from(days) * DAY_S),
+        max_uses,
+        groups: typed.groups.clone(),
+        creator: Actor::User(console.session.user.clone()),
+    };
+    Ok(match console.change(question, &Wait::default()).await {
+        Ok((NewInvitation { id, link, expires }, receipt)) => {
+            let (frame, view) = (console.frame(MenuItem::People, ""), console.view());
+            let held = frame
+                .has_peers
+                .then(|| ReplicationStatus::read(&view, &replication_status::lacking(&view, &receipt)));
+            render(&LinkPage { expires: frame.time(expires), frame, id: &id, link: &link, max_uses, held })
+        }
+        Err(error) => {
+            let problem = FormProblem::of(&error, &["description", "max_uses", "expires_in_s"]);
+            reject_form(&form_page(&console, &console.view(), typed, problem))
+        }
+    })
+}
+
+fn question<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
+    let view = console.view();
+    let unknown = || ApiError::from(Refusal::not_found("invitation", id)).into_response();
+    let description = &view.get::<UserInvitation>(id).ok_or_else(unknown)?.description;
+    let (frame, text) = (console.frame(MenuItem::People, ""), &console.app.text.invitations);
+    Ok(ConfirmActionPage {
+        warning: None,
+        basis: FormBaseline::default(),
+        headline: text.revoke_title(if description.is_empty() { id } else { description }),
+        points: vec![text.revoke_lead()],
+        last: text.revoke_final(),
+        button: text.revoke_button(),
+        is_final: true,
+        address: frame.at(&format!("{LIST}/{id}/revoke")),
+        back: frame.at(LIST),
+        problem,
+        frame,
+    })
+}
+
+async fn confirm(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    Ok(render(&question(&console, &id, String::new())?))
+}
+
+async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    Ok(match console.change(RevokeInvitation { id: id.clone() }, &Wait::default()).await {
+        Ok(((), receipt)) => console.done(LIST, "invitation-revoked", &receipt),
+        Err(error) => reject_form(&question(&console, &id, error.message)?),
+    })
+}

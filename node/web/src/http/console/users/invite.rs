@@ -1,0 +1,154 @@
+//! The form that creates a user, who then receives an invitation [link](super::link).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use symbolon_core::admin::AddUser;
+use symbolon_core::state::name::{email_address, new_login_name};
+use symbolon_core::state::{Claimant, Client, Group, Namespace, View};
+
+use super::super::apps::is_loopback;
+use super::super::frame::{Frame, MenuItem};
+use super::super::{Console, address, parameter};
+use super::list::MAX_GROUP_SUGGESTIONS;
+use super::{FormProblem, SAVED_FORM_PARAM, link, require_recent_with};
+use crate::http::ApiError;
+use crate::http::login::sign_in_pages::MAX_BYTES;
+use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::pages::response::{reject_form, render};
+
+/// The page with the form.
+const PAGE: &str = "/ui/people/new";
+/// The most apps that are named beside a group.
+const NAMED_APPS: usize = 3;
+
+#[derive(Template)]
+#[template(path = "console/users/new.html")]
+struct NewPage<'a> {
+    frame: Frame,
+    typed: InvitationForm,
+    groups: Vec<GroupChoice<'a>>,
+    /// Whether the link goes out by mail.
+    has_mail: bool,
+    /// The page for changing the public address, if links would point to a loopback address.
+    address_page: Option<String>,
+    problem: FormProblem,
+}
+
+/// A checkbox for a group.
+pub(super) struct GroupChoice<'a> {
+    pub(super) name: &'a str,
+    pub(super) is_chosen: bool,
+    /// What the group gives its members, in a few words; empty if nothing is known.
+    pub(super) gives: String,
+}
+
+/// The submitted values.
+#[derive(Default)]
+struct InvitationForm {
+    name: String,
+    email: String,
+    username: String,
+    groups: BTreeSet<String>,
+}
+
+impl InvitationForm {
+    fn read(form: &FormFields) -> InvitationForm {
+        let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
+        let groups = form.all("group").map(|group| group.trim().to_owned()).collect();
+        InvitationForm { name: field("name"), email: field("email"), username: field("username"), groups }
+    }
+
+    /// The login name. It defaults to the local part of the e-mail address, or to the name with dots for spaces.
+    fn login_name(&self, view: &View) -> Option<String> {
+        if !self.username.is_empty() {
+            return Some(self.username.clone());
+        }
+        let of_address = email_address(&self.email).ok();
+        let person = of_address.as_deref().and_then(|address| address.split('@').next()).map(str::to_owned);
+        let of_name = self.name.split_whitespace().collect::<Vec<_>>().join(".");
+        let mut proposed = [person, of_address.clone(), Some(of_name)].into_iter().flatten();
+        proposed.find_map(|name| view.claim_name(Namespace::Users, &name, Claimant::Administrator).ok())
+    }
+}
+
+/// Shows the form, with any input preserved from before the administrator signed in again.
+pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
+    let query = query.unwrap_or_default();
+    let typed = parameter(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
+    let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
+    // Somebody else may have crafted the URL, so it must not preselect the administrators' group.
+    typed.groups.remove(console.view().admin_group());
+    Ok(render(&page(&console, &console.view(), typed, FormProblem::default())))
+}
+
+fn page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
+    let groups = choices(console, view, &typed.groups);
+    let has_mail = console.app.mailer.is_there();
+    let frame = console.frame(MenuItem::People, "");
+    let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
+    NewPage { frame, typed, groups, has_mail, address_page, problem }
+}
+
+/// The groups that a form offers for new users.
+pub(super) fn choices<'a>(console: &Console, view: &'a View, chosen: &BTreeSet<String>) -> Vec<GroupChoice<'a>> {
+    let opened = apps_by_group(view);
+    let choice = |name: &'a str| GroupChoice {
+        name,
+        is_chosen: chosen.contains(name),
+        gives: describe_group(console, view, name, &opened),
+    };
+    view.all::<Group>("").take(MAX_GROUP_SUGGESTIONS).map(|(name, _)| choice(name)).collect()
+}
+
+/// The names of the first apps that each group opens.
+fn apps_by_group(view: &View) -> BTreeMap<&str, Vec<&str>> {
+    let mut opened: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (id, client) in view.all::<Client>("") {
+        for group in view.app_rules(id).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten()) {
+            let apps = opened.entry(group).or_default();
+            if apps.len() <= NAMED_APPS {
+                apps.push(if apps.len() < NAMED_APPS { &client.name } else { "…" });
+            }
+        }
+    }
+    opened
+}
+
+fn describe_group(console: &Console, view: &View, group: &str, opened: &BTreeMap<&str, Vec<&str>>) -> String {
+    let text = &console.app.text;
+    match opened.get(group) {
+        _ if group == view.admin_group() => text.group.administrators().plain(),
+        Some(apps) => text.invite.opens(apps.join(", ")).plain(),
+        None => view.get::<Group>(group).and_then(|group| group.description.clone()).unwrap_or_default(),
+    }
+}
+
+pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {
+    let body =
+        read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
+    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
+    require_recent_with(&console, PAGE, &body)?;
+    let typed = InvitationForm::read(&form);
+    let refuse = |typed, problem| Ok(reject_form(&page(&console, &console.view(), typed, problem)));
+    let Some(name) = typed.login_name(&console.view()) else {
+        return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().plain()));
+    };
+    let some = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    let profile = json!({ "name": some(&typed.name), "email": some(&typed.email) });
+    let question = AddUser { name: name.clone(), profile, groups: typed.groups.clone(), password: None };
+    match console.change(question, &Wait::from_form(form.get("wait"))).await {
+        Ok((_, receipt)) => {
+            let name = new_login_name(&name).unwrap_or(name);
+            Ok(link::invite_new_user(&console, &name, &receipt).await)
+        }
+        Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
+        Err(error) if error.message.starts_with("user: ") => {
+            refuse(typed, FormProblem::new("username", error.message["user: ".len()..].to_owned()))
+        }
+        Err(error) => refuse(typed, FormProblem::of(&error, &["name", "email"])),
+    }
+}

@@ -1,0 +1,169 @@
+//! The page that offboards a user, and the summary on the user's page.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use symbolon_core::admin::{EditTarget, OffboardUser, ScheduleOffboarding};
+use symbolon_core::request::Actor;
+use symbolon_core::state::{AppSessionEnd, CleanupApp, OffboardingRecord, View};
+use symbolon_core::time::Wall;
+use symbolon_server_base::formats::date::Zone;
+
+use super::super::api_tokens::owner_warning;
+use super::super::audit_format::AuditFormatter;
+use super::super::frame::{Frame, MenuItem};
+use super::super::{Console, browser_zone};
+use super::actions::{last_administrator_warning, sign_out_effects};
+use super::{display_name, page_of, user_not_found, user_path};
+use crate::http::account::time_element;
+use crate::http::admin::Admin;
+use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::pages::response::{reject_form, render};
+use crate::i18n::SafeHtml;
+
+/// The most apps on a user's page. The API lists all.
+const MAX_APPS: usize = 100;
+
+#[derive(Template)]
+#[template(path = "console/users/offboard.html")]
+struct OffboardPage<'a> {
+    frame: Frame,
+    name: &'a str,
+    back: String,
+    address: String,
+    warnings: Vec<SafeHtml<'a>>,
+    effects: Vec<SafeHtml<'a>>,
+    zone: String,
+    typed: String,
+    problem: String,
+    basis: FormBaseline,
+}
+
+/// The parts of a user's page about their offboarding.
+pub(super) struct OffboardingSummary<'a> {
+    pub(super) scheduled: Option<SafeHtml<'a>>,
+    /// The record, with a sentence about its time and actor.
+    pub(super) completed: Option<(&'a OffboardingRecord, SafeHtml<'a>)>,
+    /// The apps of a disabled user, each with what happens to its session.
+    pub(super) apps: Vec<(CleanupApp<'a>, SafeHtml<'a>)>,
+    pub(super) more_apps: usize,
+}
+
+impl<'a> OffboardingSummary<'a> {
+    pub(super) fn of(console: &'a Console, view: &'a View, user: &str) -> OffboardingSummary<'a> {
+        let text = &console.app.text.offboarding;
+        let is_disabled = view.user(user).is_some_and(|known| known.is_disabled);
+        let apps = if is_disabled { view.apps_to_clean_up(user) } else { Vec::new() };
+        let session_end = |app: &CleanupApp<'_>| match AppSessionEnd::of(app.client) {
+            AppSessionEnd::Notified => text.notified(),
+            AppSessionEnd::NextRequest => text.next_request(),
+            AppSessionEnd::TokenExpiry => text.token_expiry(),
+            AppSessionEnd::NotNotified => text.not_notified(),
+        };
+        OffboardingSummary {
+            scheduled: schedule_note(console, view, user),
+            completed: view.offboarding_record(user).map(|record| {
+                (
+                    record,
+                    text.completed(time_element(&console.app.text, record.at), actor_name(console, view, &record.by)),
+                )
+            }),
+            apps: apps.iter().take(MAX_APPS).map(|app| (*app, session_end(app))).collect(),
+            more_apps: apps.len().saturating_sub(MAX_APPS),
+        }
+    }
+}
+
+/// An actor's name, as the audit page shows it.
+pub(in crate::http::console) fn actor_name(console: &Console, view: &View, actor: &str) -> String {
+    AuditFormatter { view, text: &console.app.text, root: "" }.actor(actor)
+}
+
+pub(super) fn schedule_note<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
+    let (text, schedule) = (&*console.app.text, view.offboarding_schedule(user)?);
+    Some(text.offboarding.scheduled(time_element(text, schedule.at), actor_name(console, view, &schedule.by)))
+}
+
+/// A form must not replace or cancel a schedule that it did not show.
+pub(super) fn snapshot(view: &View, user: &str) -> Snapshot {
+    Snapshot::of_user(view, user).assuming("offboarding", view.offboarding_schedule(user).map(|pending| pending.at))
+}
+
+fn page<'a>(console: &'a Console, view: &'a View, user: &'a str, zone: &Zone) -> Result<OffboardPage<'a>, Response> {
+    view.user(user).ok_or_else(|| user_not_found(user))?;
+    let (text, frame) = (&console.app.text, console.frame(MenuItem::People, ""));
+    let mut effects = vec![text.offboarding.lead()];
+    effects.extend(sign_out_effects(console, view, user));
+    effects.push(text.person_questions.nothing_lost());
+    effects.extend(owner_warning(console, view, user));
+    effects.extend(view.has_role(user).then(|| text.offboarding.sent_links()));
+    let own_account = (console.session.user == user).then(|| text.offboarding.own_account());
+    let warnings = [own_account, last_administrator_warning(console, view, user), schedule_note(console, view, user)];
+    Ok(OffboardPage {
+        name: display_name(view, user),
+        back: frame.at(&page_of(user)),
+        address: frame.at(&format!("{}/offboard", user_path(user))),
+        warnings: warnings.into_iter().flatten().collect(),
+        effects,
+        zone: zone.name(),
+        typed: view.offboarding_schedule(user).map(|pending| zone.format_local(pending.at)).unwrap_or_default(),
+        problem: String::new(),
+        basis: snapshot(view, user).basis(),
+        frame,
+    })
+}
+
+pub(super) async fn show(
+    console: Console,
+    PathParams(name): PathParams,
+    headers: HeaderMap,
+) -> Result<Response, Response> {
+    let view = console.view();
+    Ok(render(&page(&console, &view, &name, &browser_zone(&headers))?))
+}
+
+pub(super) async fn submit(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, Response> {
+    let reported = browser_zone(request.headers());
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    // The browser may have reported another zone since the page named this one.
+    let zone = form.get("zone").and_then(Zone::named).unwrap_or(reported);
+    let (object, save) = (EditTarget::User(name.clone()), |edit| save(&console, &name, &zone, edit));
+    Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, &name)), save).await)
+}
+
+async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<Edit>) -> Result<Response, Response> {
+    let (name, by) = (user.to_owned(), Actor::User(console.session.user.clone()));
+    let (admin, wait) = (Admin::of(&console.session), Wait::default().or_brief());
+    let typed = edit.form.get("at").unwrap_or_default();
+    let postpones = |at: Wall| edit.view.offboarding_schedule(user).is_some_and(|pending| pending.at < at);
+    let saved = if edit.form.get("when") == Some("now") && typed.is_empty() {
+        let request = OffboardUser { name, by: by.to_string() };
+        console.save_with(&edit, admin, request, &wait).await.map_err(|error| error.message)
+    } else if let Some(at) = zone.parse_local(typed) {
+        if edit.view.has_role(user) && postpones(at) {
+            console.require_recent_sign_in()?;
+        }
+        console
+            .save_with(&edit, admin, ScheduleOffboarding { name, at, by }, &wait)
+            .await
+            .map_err(|error| error.message)
+    } else {
+        Err(console.app.text.offboarding.invalid_time().plain())
+    };
+    Ok(match saved {
+        Ok(((), receipt)) => console.done(&page_of(user), "saved", &receipt),
+        Err(message) => {
+            let problem =
+                message.strip_prefix("at: ").or(message.strip_prefix("user: ")).unwrap_or(&message).to_owned();
+            reject_form(&OffboardPage { typed: typed.to_owned(), problem, ..page(console, &edit.view, user, zone)? })
+        }
+    })
+}

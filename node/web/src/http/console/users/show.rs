@@ -1,0 +1,222 @@
+//! The console page of one user: their profile, their groups, and the actions available to an administrator.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::{EditTarget, EditUser, EndListedSession, SetMembership};
+use symbolon_core::login::foreign_hash;
+use symbolon_core::state::{CollectionValue, Group, Namespace, Profile, User, View};
+
+use super::super::Console;
+use super::super::apps::UsableApps;
+use super::super::claims::{self, ClaimList};
+use super::super::frame::{Frame, MenuItem};
+use super::list::MAX_GROUP_SUGGESTIONS;
+use super::offboarding::OffboardingSummary;
+use super::{
+    confirmation_url, display_name, exposure_warning, help_desk, is_in_directory, page_of, resets, sign_in_methods,
+    user_not_found, user_path, why,
+};
+use crate::http::account::app_passwords::{self, AppPasswordRow};
+use crate::http::account::{AuthorizedAppRow, SessionRow, apps, session_row};
+use crate::http::edit_form::{self, Edit};
+use crate::http::login::session::session_id;
+use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::pages::response::{reject_form, render, see_other};
+use crate::i18n::SafeHtml;
+
+#[derive(Template)]
+#[template(path = "console/users/user.html")]
+struct UserPage<'a> {
+    frame: Frame,
+    person: User<'a>,
+    /// The `sub` that apps receive.
+    sub: String,
+    name: &'a str,
+    login_name: &'a str,
+    /// The URL prefix of all pages about this person.
+    base: String,
+    is_protected: bool,
+    /// Whether the person's e-mail address is verified.
+    is_confirmed: bool,
+    /// Whether a link mailed to the person verifies their address.
+    is_mailed: bool,
+    /// The person's sign-in methods; empty if they never signed in.
+    ways_in: Vec<SafeHtml<'a>>,
+    /// Why the person cannot sign in although they are not disabled.
+    locked_out: Option<SafeHtml<'a>>,
+    is_in_directory: bool,
+    has_factors: bool,
+    /// Whether the user can set up a required second factor only with an enrollment link.
+    needs_enrollment_link: bool,
+    offboarding: OffboardingSummary<'a>,
+    /// Whether a lesser role could have chosen a credential that no administrator has accepted.
+    exposure_warning: Option<SafeHtml<'a>>,
+    has_withheld_role: bool,
+    resets: Vec<(String, SafeHtml<'a>)>,
+    last_sign_in: Option<SafeHtml<'a>>,
+    password_changed: Option<SafeHtml<'a>>,
+    /// The algorithm of an imported password hash.
+    imported_hash: Option<&'static str>,
+    changed: Option<SafeHtml<'a>>,
+    sessions: Vec<SessionRow<'a>>,
+    apps: Vec<AuthorizedAppRow<'a>>,
+    app_passwords: Vec<AppPasswordRow<'a>>,
+    usable: UsableApps<'a>,
+    /// Ids and names of apps, to ask whether the person may use one.
+    all_apps: Vec<(&'a str, &'a str)>,
+    groups: Vec<&'a str>,
+    other_groups: Vec<&'a str>,
+    claims: ClaimList,
+    /// Why no group was changed.
+    problem: String,
+}
+
+pub(super) async fn show(
+    console: Console,
+    PathParams(name): PathParams,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
+    let name = console.view().find_by_alias(Namespace::Users, &name).map(str::to_owned).unwrap_or(name);
+    if !console.is_admin() {
+        return help_desk::show(&console, &name).await;
+    }
+    let view = console.view();
+    let page = page(&console, &view, &name, &query.unwrap_or_default()).await.ok_or_else(|| user_not_found(&name))?;
+    Ok(render(&page))
+}
+
+async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, query: &str) -> Option<UserPage<'a>> {
+    let locked_out = why::lockout_reason(console, view, login_name).await;
+    let (person, text, frame) = (view.user(login_name)?, &*console.app.text, console.frame(MenuItem::People, query));
+    let groups: Vec<&str> = view.groups_of(login_name).collect();
+    let listed = view.sessions_of(login_name, console.app.now());
+    let others = view.all::<Group>("").map(|(name, _)| &**name).filter(|name| !groups.contains(name));
+    Some(UserPage {
+        person,
+        sub: view.public_subject(login_name, person.sub),
+        name: display_name(view, login_name),
+        login_name,
+        base: frame.at(&user_path(login_name)),
+        is_protected: person.profile.protected == Some(true),
+        is_confirmed: person.profile.email_verified == Some(true),
+        is_mailed: !is_in_directory(view, login_name) && console.app.address_for_links(login_name).is_some(),
+        locked_out,
+        ways_in: sign_in_methods(console, view, login_name),
+        is_in_directory: is_in_directory(view, login_name),
+        has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
+        needs_enrollment_link: view.enrolment(login_name, console.app.now()).is_some_and(|it| it.needs_link()),
+        offboarding: OffboardingSummary::of(console, view, login_name),
+        exposure_warning: view
+            .withholds_role(login_name, view.admin_group())
+            .then(|| exposure_warning(console, view, login_name)),
+        has_withheld_role: view.has_withheld_role(login_name),
+        resets: resets(console, view, login_name),
+        last_sign_in: view.last_recorded_sign_in(login_name).map(|at| frame.time(at)),
+        password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
+        imported_hash: foreign_hash::scheme_of(view, login_name).map(|scheme| scheme.name()),
+        changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
+        sessions: listed.iter().map(|session| session_row(text, session, &console.session)).collect(),
+        usable: UsableApps::of(view, login_name),
+        all_apps: why::apps(view),
+        apps: apps(text, view, login_name, console.app.now()),
+        app_passwords: app_passwords::rows(text, view, login_name, console.app.now()),
+        other_groups: others.take(MAX_GROUP_SUGGESTIONS).map(|group| view.group_name(group)).collect(),
+        groups,
+        claims: ClaimList::of_user(view, login_name),
+        problem: String::new(),
+        frame,
+    })
+}
+
+/// Ends one session, or revokes one app's access.
+pub(super) async fn end_one(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    if let Some(client) = form.get("app") {
+        let receipt = console.revoke_access(name.clone(), client.to_owned()).await?;
+        return Ok(console.done(&page_of(&name), "saved", &receipt));
+    }
+    let Some(sid) = session_id(form.get("session").unwrap_or_default()) else {
+        return Ok(see_other(&console.app.site().at(&page_of(&name))));
+    };
+    match console.change(EndListedSession { user: name.clone(), sid }, &Wait::default()).await {
+        Ok(((), receipt)) => {
+            console.app.notify_logout(sid);
+            Ok(console.done(&page_of(&name), "saved", &receipt))
+        }
+        // The session had already ended.
+        Err(error) if error.error == "not_found" => Ok(see_other(&console.app.site().at(&page_of(&name)))),
+        Err(error) => Err(error.into_response()),
+    }
+}
+
+/// The group that has the input as an alias, or whose name matches it when case is ignored, if there is exactly one.
+fn find_group(view: &View, typed: &str) -> Option<String> {
+    if view.group_key(typed) != typed {
+        return Some(view.group_key(typed).to_owned());
+    }
+    let is_meant = |name: &&str| name.to_lowercase() == typed.to_lowercase();
+    let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(is_meant);
+    all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)
+}
+
+/// Adds a person to a group, or removes them. A change of administrators is confirmed on a separate page.
+pub(super) async fn change_groups(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let (group, belongs) = match form.get("leave") {
+        Some(group) => (group, false),
+        None => (form.get("join").unwrap_or_default().trim(), true),
+    };
+    let view = console.view();
+    let known = if belongs { find_group(&view, group) } else { None };
+    let group = known.as_deref().unwrap_or(group);
+    if let Some(question) = confirmation_url(&view, &name, group, belongs) {
+        return Ok(see_other(&console.app.site().at(&question)));
+    }
+    if belongs {
+        console.require_recent_sign_in_to_add_to(group)?;
+    }
+    let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
+    match console.set_membership(&view, question).await {
+        Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),
+        Err(error) => {
+            let view = console.view();
+            let page = page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
+            Ok(reject_form(&UserPage { problem: error.message, ..page }))
+        }
+    }
+}
+
+/// Changes one claim of the person's own.
+pub(super) async fn change_claim(
+    console: Console,
+    PathParams(name): PathParams,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let snapshot = |view: &View| Some(ClaimList::of_user(view, &name).snapshot(&form));
+    let save = |edit| save_claim(&console, &name, edit);
+    Ok(edit_form::submit(&console.app, &form, EditTarget::User(name.clone()), snapshot, save).await)
+}
+
+async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    claims::check_freshness(console, &edit)?;
+    let question = EditUser { name: name.to_owned(), profile: claims::change(&edit.form), password: None };
+    match console.save(&edit, question).await {
+        Ok(((), receipt)) => Ok(console.done(&page_of(name), "saved", &receipt)),
+        Err(error) => {
+            let page = page(console, &edit.view, name, "").await.ok_or_else(|| user_not_found(name))?;
+            Ok(reject_form(&UserPage { claims: page.claims.refused(&edit, &error), ..page }))
+        }
+    }
+}

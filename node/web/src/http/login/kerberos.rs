@@ -1,0 +1,320 @@
+//! Sign-in with `Authorization: Negotiate` (RFC 4559). The challenge has the ordinary sign-in form as its body, which a
+//! browser without a ticket displays.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, RawQuery};
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue, SET_COOKIE, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, StatusCode};
+use symbolon_core::login::{
+    FirstFactorResult, KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault,
+};
+use symbolon_core::oauth::NeedsFreshSignIn;
+use symbolon_core::request::{Actor, Question};
+use symbolon_core::state::View;
+use symbolon_server_base::callers::network;
+use symbolon_server_base::ports::{AcceptError, Acceptor, VerifiedTicket};
+use symbolon_server_base::telemetry::SignInMethod;
+use zeroize::Zeroizing;
+
+use super::session::cookie_of;
+use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
+use super::sign_in_pages::{continue_to, or_account, own_page, page, show, signed_in};
+use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::read::brief_wait;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::PageContext;
+use crate::http::pages::problem::unavailable_page;
+use crate::http::{ApiError, App};
+
+const SCHEME: &str = "Negotiate";
+/// The cookie that suspends automatic sign-in after the user has signed out, and its lifetime.
+const SIGNED_OUT: &str = "symbolon_signed_out";
+const SIGNED_OUT_MAX_AGE_S: u64 = 12 * 3600;
+/// Invalid tickets from one address, and valid tickets of one principal, in one burst.
+const BURST: u64 = 50;
+/// The time until one more is allowed. It is multiplied by the number of nodes, since each counts separately.
+const REFILL_MS: u64 = 10_000;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/ui/sign-in/kerberos", get(choose_kerberos))
+}
+
+/// The acceptor, with the rate limits in front of it and behind it.
+pub(in crate::http) struct Negotiator {
+    acceptor: Option<Arc<dyn Acceptor>>,
+    failures: Limiter<IpAddr>,
+    /// Each sign-in replicates an entry, and costs its client nothing.
+    sign_ins: Limiter<String>,
+}
+
+impl Negotiator {
+    pub(in crate::http) fn new(acceptor: Option<Arc<dyn Acceptor>>, key: LimitKey) -> Negotiator {
+        Negotiator { acceptor, failures: Limiter::new(BURST, key), sign_ins: Limiter::new(BURST, key) }
+    }
+
+    /// The alarm for a node that is configured for Kerberos sign-in, but cannot verify tickets.
+    pub(in crate::http) fn alarm(&self, view: &View) -> Option<(&'static str, String)> {
+        view.directory().filter(|directory| !directory.kerberos_realm.is_empty())?;
+        let detail = match &self.acceptor {
+            Some(acceptor) if acceptor.has_keys() => return None,
+            Some(_) => "the Kerberos keytab cannot be used: run `symbolon config check` on this node for details",
+            None if cfg!(feature = "kerberos") => "Kerberos sign-in is enabled, but this node has no kerberos.keytab",
+            None => {
+                "Kerberos sign-in is enabled, but this binary does not support it: build one with `make packages \
+                 FEATURES=kerberos`, and set kerberos.keytab"
+            }
+        };
+        Some(("kerberos_keytab", detail.to_owned()))
+    }
+}
+
+/// Why a request with a token opens no session.
+enum Failure {
+    Token(TokenFault),
+    /// The acceptor rejected the ticket for this reason.
+    Rejected(String),
+    Refused(KerberosFault),
+    RateLimited,
+    /// The user must enroll a second factor, which requires a fresh sign-in.
+    MustEnroll,
+    Unavailable(String),
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Failure {
+        match error.status {
+            503 => Failure::Refused(KerberosFault::NotReady),
+            _ => Failure::Unavailable(error.message),
+        }
+    }
+}
+
+/// Whether a Kerberos sign-in is possible on this node, and would satisfy the request in `query`.
+pub(super) async fn is_offered(app: &App, peer: SocketAddr, query: &str) -> bool {
+    let has_keys = |acceptor: &Arc<dyn Acceptor>| acceptor.has_keys();
+    if !app.negotiator.acceptor.as_ref().is_some_and(has_keys) || app.handle.view().kerberos_directory().is_none() {
+        return false;
+    }
+    let (actor, question) = (Actor::Anonymous(peer.ip().to_string()), NeedsFreshSignIn { query: query.to_owned() });
+    own_page(query).is_some() || matches!(app.ask(actor, question, None).await, Ok((false, _)))
+}
+
+/// Adds the cookie that keeps the sign-in page from undoing a sign-out.
+pub(super) fn mark_signed_out(app: &App, mut response: Response) -> Response {
+    if app.handle.view().directory().is_some_and(|directory| !directory.kerberos_realm.is_empty()) {
+        let cookie = app.set_cookie(&app.cookie_name(SIGNED_OUT), "1", "Lax", SIGNED_OUT_MAX_AGE_S);
+        response.headers_mut().append(SET_COOKIE, cookie);
+    }
+    response
+}
+
+/// The sign-in page. It requests a ticket if Kerberos sign-in is automatic for this browser.
+pub(super) async fn sign_in_page(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    let request = or_account(query.as_deref().unwrap_or_default());
+    // A user who returns from the second factor has abandoned that sign-in, and may want another account.
+    let has_signed_out = [SIGNED_OUT, TICKET_COOKIE].iter().any(|name| visitor.own_cookie(name).is_some());
+    let question = MayNegotiate { cookie: cookie_of(&app, &headers), has_signed_out };
+    let is_automatic = is_offered(&app, peer.0, request).await
+        && matches!(app.ask(visitor.actor(), question, None).await, Ok((true, _)));
+    match is_automatic.then(|| token(&headers)) {
+        None | Some(Some(Err(TokenFault::NotKerberos))) => show(app, peer, RawQuery(query), headers).await,
+        Some(None) => {
+            let form = show(app, peer, RawQuery(query), headers).await;
+            if form.status() == StatusCode::OK { challenge(form) } else { form }
+        }
+        Some(Some(token)) => respond(&app, visitor, peer, request, token).await,
+    }
+}
+
+/// The target of the Kerberos button, and the entry point for scripts.
+async fn choose_kerberos(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let request = or_account(query.as_deref().unwrap_or_default());
+    if !is_offered(&app, peer.0, request).await {
+        return page(&app, peer, request, "", Some(app.text.upstreams.unknown())).await;
+    }
+    match token(&headers) {
+        Some(token) => {
+            respond(&app, SignInContext::in_browser(&app, peer.ip(), &headers), peer, request, token).await
+        }
+        None => challenge(page(&app, peer, request, "", Some(app.text.kerberos.no_ticket())).await),
+    }
+}
+
+/// The request's token. `None` if it has no `Negotiate` header.
+fn token(headers: &HeaderMap) -> Option<Result<NegotiateToken, TokenFault>> {
+    let header = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ');
+    let (_, encoded) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case(SCHEME))?;
+    let bytes = STANDARD.decode(encoded.trim()).map_err(|_| TokenFault::NotKerberos);
+    Some(bytes.and_then(|bytes| NegotiateToken::parse(&bytes)))
+}
+
+fn challenge(mut form: Response) -> Response {
+    *form.status_mut() = StatusCode::UNAUTHORIZED;
+    form.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(SCHEME));
+    form.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    form
+}
+
+/// Signs the user in, or shows the form without a challenge, so that the browser does not try again.
+async fn respond(
+    app: &PageContext,
+    visitor: SignInContext<'_>,
+    peer: ConnectInfo<SocketAddr>,
+    request: &str,
+    token: Result<NegotiateToken, TokenFault>,
+) -> Response {
+    let mut subject = String::new();
+    let signed_in = async {
+        let token = token.map_err(Failure::Token)?;
+        let VerifiedTicket { principal, output } = verify(visitor, &token).await?;
+        let question = LogInWithKerberos { principal, authenticator: token.authenticator() };
+        subject = question.subject();
+        let mut response = continue_after(app, visitor, request, log_in(visitor, question).await?).await?;
+        let reply = Some(token.reply(&output)).filter(|reply| !reply.is_empty());
+        let reply = reply.and_then(|reply| HeaderValue::try_from([SCHEME, &STANDARD.encode(reply)].join(" ")).ok());
+        response.headers_mut().extend(reply.map(|reply| (WWW_AUTHENTICATE, reply)));
+        if visitor.own_cookie(SIGNED_OUT).is_some() {
+            response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(SIGNED_OUT), "", "Lax", 0));
+        }
+        Ok::<_, Failure>(response)
+    };
+    let failure = match signed_in.await {
+        Ok(response) => return response,
+        Err(failure) => failure,
+    };
+    app.meters.sign_in(SignInMethod::Kerberos, failure.outcome());
+    if let Some(reason) = failure.reason() {
+        app.note_refusal(&visitor.actor(), LogInWithKerberos::NAME, subject, &reason);
+    }
+    let text = &app.text.kerberos;
+    let problem = match failure {
+        Failure::Refused(fault @ KerberosFault::NotReady) => return unavailable_page(app, &fault.to_string()),
+        Failure::Token(TokenFault::NotKerberos) => text.no_ticket(),
+        Failure::Token(TokenFault::TooLarge) => text.too_large(),
+        Failure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => text.no_user(),
+        Failure::Refused(KerberosFault::Disabled) => app.text.upstreams.disabled(),
+        Failure::Refused(KerberosFault::Ended) => app.text.upstreams.ended(),
+        // Local users need the form during an outage, too.
+        Failure::Refused(KerberosFault::DirectorySilent) => text.no_directory(),
+        Failure::Refused(KerberosFault::Off | KerberosFault::Replayed) => text.rejected(),
+        Failure::Rejected(_) | Failure::Unavailable(_) => text.rejected(),
+        Failure::RateLimited => text.too_many(),
+        Failure::MustEnroll => text.must_enroll(),
+    };
+    page(app, peer, request, "", Some(problem)).await
+}
+
+/// Passes the token to the acceptor, unless too many from this address were invalid.
+async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, Failure> {
+    let (app, Negotiator { acceptor, failures, .. }) = (visitor.app, &visitor.app.negotiator);
+    let acceptor = acceptor.as_ref().ok_or(Failure::Refused(KerberosFault::Off))?;
+    let (address, refill_ms) = (app.callers.are_known().then(|| network(visitor.address)), REFILL_MS * app.nodes());
+    if address.is_some_and(|address| !failures.allows(address, refill_ms, app.clock.now().tick)) {
+        return Err(Failure::RateLimited);
+    }
+    let verified = match acceptor.verify(token.for_acceptor()).await {
+        Err(AcceptError::Rejected(problem)) => return Err(Failure::Rejected(problem)),
+        Err(AcceptError::Unavailable(problem)) => Err(Failure::Unavailable(problem)),
+        Ok(ticket) => Ok(ticket),
+    };
+    address.iter().for_each(|address| failures.refund(address, refill_ms));
+    verified
+}
+
+async fn log_in(visitor: SignInContext<'_>, question: LogInWithKerberos) -> Result<SignInStep, Failure> {
+    let (app, principal) = (visitor.app, question.principal.to_lowercase());
+    let (sign_ins, refill_ms) = (&app.negotiator.sign_ins, REFILL_MS * app.nodes());
+    if !sign_ins.allows(principal.clone(), refill_ms, app.clock.now().tick) {
+        return Err(Failure::RateLimited);
+    }
+    // The authenticator's use is replicated before the user is signed in.
+    match app.ask(visitor.actor(), question, Some(brief_wait())).await.map_err(ApiError::from)?.0 {
+        Ok(FirstFactorResult::In(logged_in)) => Ok(visitor.complete(logged_in, LogInWithKerberos::NAME).await?),
+        Ok(FirstFactorResult::Half(ticket)) => Ok(SignInStep::NeedsSecondFactor(ticket.0)),
+        Err(fault) => {
+            if fault == KerberosFault::Replayed {
+                // An attacker with a captured header must not exhaust the user's allowance.
+                sign_ins.refund(&principal, refill_ms);
+            }
+            Err(Failure::Refused(fault))
+        }
+    }
+}
+
+/// The page that leads to the request, or to the second factor.
+async fn continue_after(
+    app: &PageContext,
+    visitor: SignInContext<'_>,
+    request: &str,
+    step: SignInStep,
+) -> Result<Response, Failure> {
+    let step = match step {
+        SignInStep::NeedsSecondFactor(ticket) if own_page(request).is_none() => visitor
+            .try_trusted_browser(request, ticket.clone())
+            .await?
+            .unwrap_or(SignInStep::NeedsSecondFactor(ticket)),
+        step => step,
+    };
+    let ticket: Zeroizing<String> = match step {
+        SignInStep::Complete(session, cookies) => return Ok(signed_in(app, request, session, cookies).await),
+        SignInStep::NeedsSecondFactor(ticket) => ticket,
+    };
+    // Any other ticket is for an enrollment.
+    visitor.read_ticket(ticket.clone()).await?.map_err(|_| Failure::MustEnroll)?;
+    // Browsers omit the `Strict` cookie on a redirect that began at an app's site, so a page continues instead.
+    let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
+    let mut response = continue_to(app, app.text.common.one_moment(), next);
+    let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), &ticket, "Strict", TICKET_MAX_AGE_S);
+    response.headers_mut().append(SET_COOKIE, cookie);
+    Ok(response)
+}
+
+impl Failure {
+    /// The metric label.
+    fn outcome(&self) -> &'static str {
+        match self {
+            Failure::Token(TokenFault::NotKerberos) => "no_ticket",
+            Failure::Token(TokenFault::TooLarge) | Failure::Rejected(_) => "bad_ticket",
+            Failure::Refused(KerberosFault::Replayed) => "replayed",
+            Failure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => "stranger",
+            Failure::Refused(KerberosFault::Disabled) => "disabled",
+            Failure::Refused(KerberosFault::Ended) => "account_ended",
+            Failure::Refused(KerberosFault::DirectorySilent) => "directory_silent",
+            Failure::Refused(KerberosFault::Off | KerberosFault::NotReady) | Failure::Unavailable(_) => "unavailable",
+            Failure::RateLimited => "too_many_guesses",
+            Failure::MustEnroll => "enrollment_required",
+        }
+    }
+
+    /// The reason in the audit log. A browser without a ticket leaves no entry.
+    fn reason(&self) -> Option<String> {
+        Some(match self {
+            Failure::Token(TokenFault::NotKerberos) => return None,
+            Failure::Token(TokenFault::TooLarge) => "the Kerberos ticket exceeds the size limit".to_owned(),
+            Failure::Rejected(problem) | Failure::Unavailable(problem) => {
+                // The library's messages quote names from the token.
+                let problem: String = problem.chars().filter(|letter| !letter.is_control()).take(400).collect();
+                format!("the Kerberos ticket could not be verified: {problem}")
+            }
+            Failure::Refused(fault) => fault.to_string(),
+            Failure::RateLimited => "too many Kerberos tickets for this user or from this IP address".to_owned(),
+            Failure::MustEnroll => "the user must set up a second factor, which Kerberos does not allow".to_owned(),
+        })
+    }
+}

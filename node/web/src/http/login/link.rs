@@ -1,0 +1,340 @@
+//! The pages behind invitations and password-reset links. Opening a link does not use it up, because programs that scan e-mails open each link, some
+//! of them twice. The hidden value of the link moves into a cookie, so that the page's address does not have it.
+
+mod cookies;
+
+use std::net::SocketAddr;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::header::HeaderMap;
+use serde_json::json;
+use symbolon_core::login::{
+    AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, NewPasskeyByLink,
+    OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session, UseLink,
+};
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::request::{Actor, Question};
+use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
+use symbolon_server_base::telemetry::SignInMethod;
+use zeroize::Zeroizing;
+
+use self::cookies::{OpenedLinks, id_of, is_link, is_link_char};
+use super::pending::{self, ReturnTarget};
+use super::session::{SameOrigin, cookie_of};
+use super::sign_in::{SignInContext, SignInStep};
+use super::sign_in_pages::{continue_to, retry_page};
+use super::{second_factor, shown_user};
+use crate::http::ApiError;
+use crate::http::account::{PasskeyRegistration, sign_in_methods};
+use crate::http::login::new_password;
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{self, FormFields, Json, PathParams, brief_wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::problem::{problem_page, unavailable_page};
+use crate::http::pages::response::{reject_form, render, see_other};
+use crate::http::pages::{PageContext, Site};
+use crate::i18n::SafeHtml;
+
+/// The page to which an opened link redirects.
+pub(in crate::http) const PAGE: &str = "/ui/link";
+/// The form field in which a page names its link. The page's script copies it into the query string.
+const LINK_FIELD: &str = "link";
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/link", get(show).post(set_password))
+        .route("/ui/link/{value}", get(open_link))
+        .route("/ui/link/passkey", post(passkey_options))
+        .route("/ui/link/passkey/answer", post(register_passkey))
+}
+
+#[derive(Template)]
+#[template(path = "link.html")]
+struct LinkPage<'a> {
+    site: Site,
+    link_id: String,
+    /// The login name.
+    user: &'a str,
+    /// The given name, or another name of the person.
+    name: &'a str,
+    /// Whether the link is an invitation.
+    is_new: bool,
+    min_password_chars: usize,
+    problem: Option<SafeHtml<'a>>,
+}
+
+/// The holder of a valid link, who has presented a second factor if they have one.
+struct LinkHolder<'a> {
+    app: &'a PageContext,
+    visitor: SignInContext<'a>,
+    links: OpenedLinks,
+    link: Zeroizing<String>,
+    session: Option<Session>,
+    opened: LinkInfo,
+}
+
+/// Moves the hidden value of the link into a cookie.
+async fn open_link(app: PageContext, PathParams(value): PathParams, headers: HeaderMap) -> Response {
+    // Some mail programs take the full stop or the bracket behind an address for a part of it.
+    let value = value.trim_matches(|char| !is_link_char(char));
+    if !is_link(value) {
+        return invalid_link_page(&app, &LinkFault::Damaged);
+    }
+    let mut response = see_other(&app.site().at(PAGE));
+    OpenedLinks::read(&app, &headers).put_first(&app, value, response.headers_mut());
+    response
+}
+
+impl<'a> LinkHolder<'a> {
+    /// Reads the link that a form names, or the latest link if there is no form. People with a second factor are sent
+    /// to present it first, and come back.
+    async fn find(
+        app: &'a PageContext,
+        visitor: SignInContext<'a>,
+        form: Option<&FormFields>,
+    ) -> Result<LinkHolder<'a>, Response> {
+        let links = OpenedLinks::read(app, visitor.headers);
+        let id = form.and_then(|form| form.get(LINK_FIELD));
+        // Pages from older builds name at most their user. A form that names neither may belong to any open link.
+        let shown = form.and_then(|form| form.get("username")).filter(|_| id.is_none());
+        let is_ambiguous = form.is_some() && id.is_none() && shown.is_none() && links.has_earlier();
+        let link = links.find(id.filter(|_| !mutants::on(Mutant::LinkFormUsesLatestLink)));
+        let Some(link) = link.filter(|_| !is_ambiguous) else {
+            return Err(problem_page(
+                app,
+                StatusCode::BAD_REQUEST,
+                app.text.link.missing(),
+                app.text.link.missing_lead(),
+            ));
+        };
+        let session = match cookie_of(app, visitor.headers) {
+            Some(cookie) => app.ask(visitor.actor(), OpenLinkSession(OpenSession { cookie }), None).await.ok(),
+            None => None,
+        };
+        let session = session.and_then(|(opened, _)| opened.ok());
+        let question = ReadLink { link: link.clone(), session: session.clone() };
+        let opened = match app.ask(visitor.actor(), question, None).await {
+            Ok((Ok(opened), _)) => opened,
+            Ok((Err(fault), _)) => return Err(refuse(app, visitor.actor(), &link, &fault).await),
+            Err(unavailable) => return Err(retry_page(app, &unavailable.to_string())),
+        };
+        if let Some(refusal) = shown_user::refusal(app, shown, &opened.user) {
+            return Err(refusal);
+        }
+        let holder = LinkHolder { app, visitor, links, link, session, opened };
+        match &holder.opened.ticket {
+            Some(ticket) => Err(holder.come_back(second_factor::begin(app, &format!("to={PAGE}"), &ticket.0, false))),
+            None => Ok(holder),
+        }
+    }
+
+    /// Like [`LinkHolder::find`], for a request of the page's script.
+    async fn of_script(
+        app: &'a PageContext,
+        visitor: SignInContext<'a>,
+        query: Option<String>,
+    ) -> Result<LinkHolder<'a>, ApiError> {
+        let fields = FormFields::parse(query.unwrap_or_default().as_bytes())?;
+        LinkHolder::find(app, visitor, Some(&fields)).await.map_err(|_| LinkFault::Void.into())
+    }
+
+    /// Makes this link the one that the page shows when the browser returns from a redirect.
+    fn come_back(&self, mut redirect: Response) -> Response {
+        self.links.put_first(self.app, &self.link, redirect.headers_mut());
+        redirect
+    }
+
+    fn page(&self, problem: Option<SafeHtml<'_>>) -> Response {
+        let view = self.app.handle.view();
+        let user = &self.opened.user;
+        let name = view.user(user).and_then(|user| {
+            user.profile.given_name.as_deref().filter(|name| !name.trim().is_empty()).or(user.profile.name.as_deref())
+        });
+        let page = LinkPage {
+            site: self.app.site(),
+            link_id: id_of(&self.link),
+            user,
+            name: name.unwrap_or(view.user_name(user)),
+            is_new: self.opened.purpose == LinkPurpose::Invitation,
+            min_password_chars: view.min_password_chars(),
+            problem,
+        };
+        if page.problem.is_some() { reject_form(&page) } else { render(&page) }
+    }
+
+    /// Uses the link up. That ends all sessions of its user, so the answer has a new one.
+    async fn redeem<Q>(&self, question: Q, next: NextResponse) -> Result<Response, ApiError>
+    where
+        Q: Question<Answer = Result<Session, LinkFault>>,
+    {
+        let (app, user) = (self.app, &self.opened.user);
+        let (answer, receipt) = app.ask(self.visitor.actor(), question, Some(brief_wait())).await?;
+        let session = match answer {
+            Ok(session) => session,
+            Err(fault) => {
+                app.note_refusal(&self.visitor.actor(), Q::NAME, user.clone(), &fault.to_string());
+                let refused = ApiError::from(fault);
+                app.meters.sign_in(SignInMethod::Link, refused.error);
+                return Err(refused);
+            }
+        };
+        app.notify_user_logout(user);
+        let logged_in = app.ask(self.visitor.actor(), ReissueSession { session, receipt }, None).await?.0?;
+        if !logged_in.session.meets_policy(&app.handle.view()) {
+            return self.continue_with_enrolment(logged_in.session).await;
+        }
+        let SignInStep::Complete(session, cookies) = self.visitor.complete(logged_in, Q::NAME).await? else {
+            return Err(LinkFault::NotReady.into());
+        };
+        let mut response = next(app, pending::resume(self.visitor, session, self.opened.app.clone()).await);
+        cookies.set(response.headers_mut());
+        self.links.remove(app, &self.link, response.headers_mut());
+        Ok(pending::forget(app, self.visitor.headers, response))
+    }
+
+    /// Leads a user who has just set their password to the second factor that a policy requires.
+    async fn continue_with_enrolment(&self, session: Session) -> Result<Response, ApiError> {
+        let app = self.app;
+        let query = match (pending::request(self.visitor), self.opened.purpose) {
+            (Some(request), _) => request,
+            (None, LinkPurpose::Invitation) => "to=/ui/my-apps".to_owned(),
+            (None, LinkPurpose::Reset) => "to=/ui/account".to_owned(),
+        };
+        let question = DemandSecondFactor { session, is_permitted: self.opened.permits_enrolment };
+        let ticket = app.ask(self.visitor.actor(), question, None).await?.0?;
+        let mut response = second_factor::begin(app, &query, &ticket.0, false);
+        self.links.remove(app, &self.link, response.headers_mut());
+        Ok(response)
+    }
+}
+
+/// Makes the answer after a password or a passkey was set.
+type NextResponse = fn(&PageContext, Option<ReturnTarget>) -> Response;
+
+/// The address that continues an app's request. Without one, a new user finds the app on the page of their apps.
+fn request_address(app: &PageContext, onward: Option<ReturnTarget>) -> Option<String> {
+    let ReturnTarget::Request(request) = onward? else { return None };
+    Some(app.site().at(&format!("/authorize?{request}")))
+}
+
+/// Records an attempt to open an expired or invalidated link, and returns the page that explains the refusal.
+pub(in crate::http) async fn refuse(app: &PageContext, actor: Actor, link: &str, fault: &LinkFault) -> Response {
+    if matches!(fault, LinkFault::Ended | LinkFault::Void) {
+        let question = ReadLinkOwner { link: Zeroizing::new(link.to_owned()) };
+        if let Ok((Ok(user), _)) = app.ask(actor.clone(), question, None).await {
+            app.note_refusal(&actor, UseLink::NAME, user, &fault.to_string());
+        }
+    }
+    invalid_link_page(app, fault)
+}
+
+/// The page for a link that is not valid, with what its holder can do.
+fn invalid_link_page(app: &PageContext, fault: &LinkFault) -> Response {
+    let (text, site) = (&app.text.link, app.site());
+    let (status, headline, lead) = match fault {
+        LinkFault::NotReady => return retry_page(app, &fault.to_string()),
+        LinkFault::Damaged => (StatusCode::BAD_REQUEST, text.damaged(), text.damaged_lead()),
+        LinkFault::Ended => (StatusCode::GONE, text.ended(), text.ended_lead()),
+        LinkFault::Void | LinkFault::SecondFactorFirst | LinkFault::Account(_) => {
+            (StatusCode::GONE, text.used(), text.used_lead(site.at("/ui/account")))
+        }
+    };
+    let contact = (!site.help.is_empty()).then(|| app.text.forgot.ask(&site.help));
+    problem_page(app, status, headline, SafeHtml::join([lead].into_iter().chain(contact), " "))
+}
+
+async fn show(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    match LinkHolder::find(&app, visitor, None).await {
+        Ok(holder) => holder.page(None),
+        Err(instead) => instead,
+    }
+}
+
+async fn set_password(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    let holder = LinkHolder::find(&app, visitor, Some(&form)).await?;
+    let refused = || holder.page(Some(new_password::refusal(&app, &holder.opened.user, &password)));
+    if password.len() > MAX_PASSWORD_BYTES {
+        return Err(refused());
+    }
+    let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
+    let next: NextResponse = match holder.opened.purpose {
+        LinkPurpose::Invitation => |app, onward| match request_address(app, onward) {
+            Some(address) => continue_to(app, app.text.sign_in.done(), address),
+            None => see_other(&app.site().at("/ui/my-apps?done=password")),
+        },
+        LinkPurpose::Reset => |app, onward| sign_in_methods::redirect(app, onward),
+    };
+    holder.redeem(UseLink { link, user, session, password: password.clone() }, next).await.map_err(|error| {
+        match error.error {
+            "invalid" => refused(),
+            "link_void" => invalid_link_page(&app, &LinkFault::Void),
+            // The second factor was presented too long ago.
+            "sign_in_again" => holder.come_back(see_other(&app.site().at(PAGE))),
+            _ => unavailable_page(&app, &error.message),
+        }
+    })
+}
+
+/// Options for `navigator.credentials.create()`.
+async fn passkey_options(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    let LinkHolder { link, session, opened, .. } = LinkHolder::of_script(&app, visitor, query).await?;
+    let question = NewPasskeyByLink { link, session, user: opened.user };
+    let options = app.ask(visitor.actor(), question, None).await?.0?;
+    let mut response = axum::Json(options).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+async fn register_passkey(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    Json(PasskeyRegistration { name, credential }): Json<PasskeyRegistration>,
+) -> Result<Response, ApiError> {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    let holder = LinkHolder::of_script(&app, visitor, query).await?;
+    let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
+    let question = AddPasskeyByLink { link, user, session, name, answer: credential };
+    let next: NextResponse = |app, onward| {
+        let next = request_address(app, onward).unwrap_or_else(|| app.site().at("/ui/my-apps?done=passkey"));
+        let mut response = axum::Json(json!({ "next": next })).into_response();
+        no_store(response.headers_mut());
+        response
+    };
+    holder.redeem(question, next).await
+}
+
+impl From<LinkFault> for ApiError {
+    fn from(fault: LinkFault) -> ApiError {
+        match fault {
+            LinkFault::Damaged | LinkFault::Ended | LinkFault::Void => {
+                ApiError::new(410, "link_void", fault.to_string())
+            }
+            LinkFault::SecondFactorFirst => AccountFault::SignInAgain.into(),
+            LinkFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retry(),
+            LinkFault::Account(fault) => fault.into(),
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The way back to an app for a user who interrupts signing in to open an invitation or reset link. A cookie keeps the
+//! app's request, because the app accepts a response only in the browser that it sent here.
+//!
+//! Nothing in the cookie is trusted. It leads either to the authorization endpoint, which validates the request, or to
+//! the start URL of an app that an administrator registered.
+
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::header::{HeaderMap, SET_COOKIE};
+use symbolon_core::login::Session;
+use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn};
+use symbolon_core::state::{Client, DenialReason, View};
+use symbolon_core::uri;
+
+use super::sign_in::SignInContext;
+use crate::http::App;
+use crate::http::console::start_url;
+use crate::http::middleware::read::FormFields;
+use crate::http::pages::response::see_other;
+use crate::http::pages::{PageContext, Site};
+
+/// The cookie has the time of the request in Unix seconds, a dot, and the request's query in base64url.
+const COOKIE: &str = "symbolon_pending";
+/// The cookie lasts as long as a reset link.
+const COOKIE_MAX_AGE_S: u64 = 24 * 3600;
+/// A request is continued for this long, which is also the lifetime of its sealed progress.
+const REQUEST_TTL_S: u64 = 3600;
+/// The longest request that is kept. The redirect that sets the cookie repeats the request, and by default nginx
+/// rejects responses with more than 4 KiB of headers.
+const MAX_REQUEST_BYTES: usize = 1400;
+
+/// Where a user continues after using a link.
+pub(in crate::http) enum ReturnTarget {
+    /// The query of an authorization request that is still valid.
+    Request(String),
+    /// The client ID of an app whose request has expired or was made in another browser.
+    App(String),
+}
+
+/// A link that leads back to an app.
+pub(in crate::http) struct AppLink {
+    pub(in crate::http) name: String,
+    pub(in crate::http) address: String,
+}
+
+impl ReturnTarget {
+    /// Reads [`ReturnTarget::query`].
+    pub(in crate::http) fn parse(query: &str) -> Option<ReturnTarget> {
+        let fields = FormFields::parse(query.as_bytes()).ok()?;
+        match fields.get("client_id") {
+            Some(_) => Some(ReturnTarget::Request(query.to_owned())),
+            None => fields.get("app").map(|id| ReturnTarget::App(id.to_owned())),
+        }
+    }
+
+    /// The query string that passes this destination on to another page.
+    pub(in crate::http) fn query(&self) -> String {
+        match self {
+            ReturnTarget::Request(request) => request.clone(),
+            ReturnTarget::App(id) => format!("app={}", uri::encode(id)),
+        }
+    }
+
+    /// `None` if the app no longer exists, or has no start URL that can be offered to this user.
+    pub(in crate::http) fn link(&self, site: &Site, view: &View, user: &str) -> Option<AppLink> {
+        match self {
+            ReturnTarget::Request(request) => {
+                let client = view.get::<Client>(&client_of(request)?)?;
+                Some(AppLink { name: client.name.clone(), address: site.at(&format!("/authorize?{request}")) })
+            }
+            ReturnTarget::App(id) => {
+                // No administrator vouches for the URLs of an app that registered itself.
+                let client = view.get::<Client>(id).filter(|client| client.is_self_registered != Some(true))?;
+                let may_use = matches!(view.may_use(user, id), Ok(()) | Err(DenialReason::NoSecondFactor));
+                let address = start_url(id, client, &view.issuer_for(client)).filter(|_| may_use)?;
+                Some(AppLink { name: client.name.clone(), address })
+            }
+        }
+    }
+}
+
+/// The client ID in the query of an authorization request.
+pub(in crate::http) fn client_of(request: &str) -> Option<String> {
+    FormFields::parse(request.as_bytes()).ok()?.get("client_id").map(str::to_owned)
+}
+
+/// Redirects to the sign-in page for an app's request, and remembers the request.
+pub(in crate::http) fn sign_in_first(app: &PageContext, request: &str) -> Response {
+    remember(app, request, see_other(&format!("{}/ui/sign-in?{request}", app.site().root)))
+}
+
+/// Adds the cookie to a response, if the request names an app. Of a request that is too long, only the app is kept.
+pub(in crate::http) fn remember(app: &App, request: &str, mut response: Response) -> Response {
+    let Some(id) = client_of(request).filter(|id| app.handle.view().get::<Client>(id).is_some()) else {
+        return response;
+    };
+    let (since_s, kept) = match request.len() <= MAX_REQUEST_BYTES {
+        true => (app.now().seconds(), request.to_owned()),
+        false => (0, format!("client_id={}", uri::encode(&id))),
+    };
+    let value = format!("{since_s}.{}", URL_SAFE_NO_PAD.encode(kept));
+    response
+        .headers_mut()
+        .append(SET_COOKIE, app.set_cookie(&app.cookie_name(COOKIE), &value, "Lax", COOKIE_MAX_AGE_S));
+    response
+}
+
+/// Deletes the cookie with a response, if the browser has it.
+pub(in crate::http) fn forget(app: &App, headers: &HeaderMap, mut response: Response) -> Response {
+    if app.read_cookie(headers, COOKIE).is_some() {
+        response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(COOKIE), "", "Lax", 0));
+    }
+    response
+}
+
+/// Where the user of a session that a link has just opened continues. `linked` is the app that the link records.
+pub(in crate::http) async fn resume(
+    visitor: SignInContext<'_>,
+    session: Session,
+    linked: Option<String>,
+) -> Option<ReturnTarget> {
+    let pending = visitor.own_cookie(COOKIE).and_then(|cookie| read(&cookie));
+    if let Some((since_s, request)) = &pending
+        && visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)
+        && let Some(confirmed) = confirm(visitor, request, session).await
+    {
+        return Some(ReturnTarget::Request(confirmed));
+    }
+    linked.or_else(|| client_of(&pending?.1)).map(ReturnTarget::App)
+}
+
+/// The query of the app's request that this browser has interrupted, unless it has expired.
+pub(in crate::http) fn request(visitor: SignInContext<'_>) -> Option<String> {
+    let (since_s, request) = read(&visitor.own_cookie(COOKIE)?)?;
+    (visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)).then_some(request)
+}
+
+fn read(cookie: &str) -> Option<(u64, String)> {
+    let (since_s, request) = cookie.split_once('.')?;
+    let request = String::from_utf8(URL_SAFE_NO_PAD.decode(request).ok()?).ok()?;
+    let is_query = request.len() <= MAX_REQUEST_BYTES && request.bytes().all(|byte| byte.is_ascii_graphic());
+    is_query.then_some((since_s.parse().ok()?, request))
+}
+
+/// The request with the proof that the user has just signed in, which `prompt=login` and `max_age` require. `None` if
+/// the request is no longer valid.
+async fn confirm(visitor: SignInContext<'_>, request: &str, session: Session) -> Option<String> {
+    let (answer, _) = visitor.app.ask(visitor.actor(), Authorize::new(request, None), None).await.ok()?;
+    let Authorization::SignIn { .. } = answer else { return None };
+    let question = ConfirmSignIn { query: request.to_owned(), session };
+    visitor.app.ask(visitor.actor(), question, None).await.ok()?.0
+}

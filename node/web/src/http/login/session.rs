@@ -1,0 +1,147 @@
+//! The API for sessions: log in, log out, and report who is logged in. It reads and sets the session cookie. Passwords
+//! are checked only when the replica orders it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, FromRequestParts, State};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, COOKIE, HeaderValue, SET_COOKIE};
+use hyper::http::request::Parts;
+use hyper::{HeaderMap, Method, StatusCode};
+use symbolon_api::auth::{Credentials, CurrentSession};
+use symbolon_core::admin::EndSession;
+use symbolon_core::login::session::cookie_name;
+use symbolon_core::login::{OpenSession, Session};
+use symbolon_core::request::Actor;
+use symbolon_core::state::View;
+use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
+use zeroize::Zeroizing;
+
+use super::sign_in::{SignInContext, SignInStep};
+pub(in crate::http) use crate::http::middleware::origin::SameOrigin;
+use crate::http::middleware::read::Json;
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::{ApiError, App};
+
+/// The maximum length in bytes of a login name that is looked up.
+pub(in crate::http) const MAX_USERNAME_BYTES: usize = 256;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/auth/login", post(login))
+        .route("/api/auth/logout", post(logout))
+        .route("/api/auth/session", get(show))
+}
+
+/// Extracts the caller's session. Requests other than GET must also be same-origin, to prevent CSRF.
+pub(in crate::http) struct CallerSession(pub(in crate::http) Session);
+
+impl FromRequestParts<Arc<App>> for CallerSession {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<CallerSession, ApiError> {
+        if parts.method != Method::GET {
+            SameOrigin::from_request_parts(parts, app).await?;
+        }
+        let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
+        open(app, &parts.headers, peer.unwrap_or_default()).await.map(CallerSession)
+    }
+}
+
+/// The session in the cookie.
+pub(in crate::http) async fn open(app: &App, headers: &HeaderMap, peer: String) -> Result<Session, ApiError> {
+    let none = || ApiError::new(401, "no_session", "sign in at /api/auth/login first");
+    let cookie = cookie_of(app, headers).ok_or_else(none)?;
+    let (session, _) = app.ask(Actor::Anonymous(peer), OpenSession { cookie }, None).await?;
+    Ok(session?)
+}
+
+pub(in crate::http) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let pairs = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|all| all.split(';'));
+    pairs.filter_map(|pair| pair.trim().split_once('=')).find(|(of, _)| *of == name).map(|(_, value)| value)
+}
+
+async fn login(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    Json(Credentials { username, password, code }): Json<Credentials>,
+) -> Result<Response, ApiError> {
+    if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
+        return Err(ApiError::new(400, "invalid", "the username or password is too long"));
+    }
+    let visitor = SignInContext::program(&app, peer.ip(), &headers);
+    let entry = match (visitor.log_in_enrolled(&username, password).await?, code) {
+        (SignInStep::NeedsSecondFactor(ticket), Some(code)) => visitor.verify_code(ticket, code).await??,
+        (entry, _) => entry,
+    };
+    let SignInStep::Complete(session, cookies) = entry else {
+        let how = "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
+        return Err(ApiError::new(401, "second_factor_required", how));
+    };
+    let mut response = to_json(render(&app.handle.view(), &session)).into_response();
+    cookies.set(response.headers_mut());
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
+
+async fn logout(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Result<Response, ApiError> {
+    app.end_session(session).await?;
+    Ok(without_cookie(&app, StatusCode::NO_CONTENT.into_response()))
+}
+
+impl App {
+    /// Ends a session on behalf of its user, and notifies its apps.
+    pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
+        let question = EndSession { sid: session.sid, expires: Some(session.expires) };
+        self.ask(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
+        self.notify_logout(session.sid);
+        Ok(())
+    }
+}
+
+async fn show(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Response {
+    let mut response = to_json(render(&app.handle.view(), &session)).into_response();
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
+
+/// A session with the groups that its user has now.
+fn render(view: &View, session: &Session) -> CurrentSession {
+    let Session { user, sub, expires, .. } = session;
+    CurrentSession {
+        user: user.clone(),
+        sub: sub.to_string(),
+        groups: view.groups_of(user).map(str::to_owned).collect(),
+        admin: view.is_admin(user),
+        helper: Some(view.is_helper(user)),
+        expires: expires.seconds(),
+    }
+}
+
+fn without_cookie(app: &App, mut response: Response) -> Response {
+    response.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    super::kerberos::mark_signed_out(app, response)
+}
+
+/// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an app at another site sends people
+/// here. So each request that changes something has to be of the same origin.
+pub(in crate::http) fn session_cookie(app: &App, value: &str, max_age_s: Option<u64>) -> HeaderValue {
+    app.cookie_header(cookie_name(app.over_tls), value, "Lax", max_age_s)
+}
+
+/// Parses the id of a session, as the audit trail and lists show it.
+pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
+    // `from_str_radix` would also take a leading sign.
+    let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    u128::from_str_radix(text, 16).ok().filter(|_| is_hex).map(u128::to_be_bytes)
+}
+
+/// The session cookie of a request.
+pub(in crate::http) fn cookie_of(app: &App, headers: &HeaderMap) -> Option<Zeroizing<String>> {
+    app.read_cookie(headers, cookie_name(false))
+}

@@ -1,0 +1,478 @@
+//! Every way to sign in: passwords, second factors, passkeys. Wrong passwords and wrong codes are counted together, and
+//! every method sets the same cookies.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use hyper::HeaderMap;
+use hyper::header::{HeaderValue, SET_COOKIE};
+use symbolon_core::admin::DuringBootstrap;
+use symbolon_core::apps::saml::requests_second_factor;
+use symbolon_core::login::session::amr;
+use symbolon_core::login::webauthn::PublicKeyCredential;
+use symbolon_core::login::{
+    AddPasskeyByLink, DemandSecondFactor, EnrolmentProof, FactorProof, FirstFactorResult, IssueBrowserSession,
+    IssuedSession, LogIn, LogInWithPasskey, LoginFault, OpenSession, ReadEnrolment, ReadTicket, RenewSession,
+    RenewedSession, SecondFactorOptions, Session, TRUST_TTL_MS, TrustBrowser, UseLink, VerifySecondFactor,
+    audit_user_name,
+};
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
+use symbolon_core::request::{Actor, Question, WriteConcern, try_from_view};
+use symbolon_core::state::DenialReason;
+use symbolon_server_base::telemetry::{self, SignInMethod};
+use zeroize::Zeroizing;
+
+use super::attribution::{self, ForUser};
+use super::guesses::Attempt;
+use super::session::{cookie, cookie_of, session_cookie};
+use crate::http::middleware::read::brief_wait;
+use crate::http::{ApiError, App};
+
+/// The cookie of a browser that signed somebody in before, and how long it stays.
+const BROWSER_COOKIE: &str = "symbolon_browser";
+const BROWSER_MAX_AGE_S: u64 = 365 * 24 * 3600;
+/// The cookie that leads from the first factor to the second, and how long it stays.
+pub(in crate::http) const TICKET_COOKIE: &str = "symbolon_ticket";
+pub(in crate::http) const TICKET_MAX_AGE_S: u64 = 5 * 60;
+/// The cookie that says, beside a ticket, that the person wants to stay signed in.
+const STAY_COOKIE: &str = "symbolon_stays";
+/// The cookie of a browser that a user trusts.
+const TRUSTED_COOKIE: &str = "symbolon_trusted";
+/// The query of the sign-in page after the first setup, for which that page says that the setup worked. `/ui/`
+/// redirects without its query, so no bookmark of the overview brings the message back.
+pub(in crate::http) const AFTER_SETUP: &str = "to=/ui/?done=setup";
+
+/// The request context of a sign-in.
+#[derive(Clone, Copy)]
+pub(in crate::http) struct SignInContext<'a> {
+    pub(in crate::http) app: &'a Arc<App>,
+    pub(in crate::http) address: IpAddr,
+    pub(in crate::http) headers: &'a HeaderMap,
+    pub(in crate::http) wants: SessionKind,
+}
+
+/// The kind of session that a sign-in opens.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::http) enum SessionKind {
+    /// A program logs in through the API.
+    Program,
+    /// A program exchanges a password for tokens, and gets no cookie.
+    Tokens,
+    /// Somebody signs in on a page.
+    Browser,
+    /// Somebody signs in on a page, and asks to stay signed in.
+    Persistent,
+}
+
+impl<'a> SignInContext<'a> {
+    pub(in crate::http) fn in_browser(
+        app: &'a Arc<App>,
+        address: IpAddr,
+        headers: &'a HeaderMap,
+    ) -> SignInContext<'a> {
+        SignInContext { app, address, headers, wants: SessionKind::Browser }
+    }
+
+    pub(in crate::http) fn program(app: &'a Arc<App>, address: IpAddr, headers: &'a HeaderMap) -> SignInContext<'a> {
+        SignInContext { app, address, headers, wants: SessionKind::Program }
+    }
+
+    pub(in crate::http) fn for_tokens(
+        app: &'a Arc<App>,
+        address: IpAddr,
+        headers: &'a HeaderMap,
+    ) -> SignInContext<'a> {
+        SignInContext { app, address, headers, wants: SessionKind::Tokens }
+    }
+
+    /// The same visitor, who stays signed in if they ticked the box: on this page, or before the second step.
+    pub(in crate::http) fn staying(self, is_ticked: bool) -> SignInContext<'a> {
+        if is_ticked { SignInContext { wants: SessionKind::Persistent, ..self } } else { self }
+    }
+
+    /// Whether the box to stay signed in was ticked at the first step of the sign-in that this browser is in.
+    pub(in crate::http) fn ticked_before(self) -> bool {
+        self.own_cookie(STAY_COOKIE)
+            .zip(self.own_cookie(TICKET_COOKIE))
+            .is_some_and(|(mark, ticket)| *mark == stay_mark(&ticket))
+    }
+}
+
+impl App {
+    /// The cookie that takes a ticked box to stay signed in along to the second step.
+    pub(in crate::http) fn stay_cookie(&self, ticket: &str) -> HeaderValue {
+        self.set_cookie(&self.cookie_name(STAY_COOKIE), stay_mark(ticket), "Strict", TICKET_MAX_AGE_S)
+    }
+}
+
+/// The end of a ticket. It ties the cookie [`STAY_COOKIE`] to one sign-in, so that the next person in this browser does not stay.
+fn stay_mark(ticket: &str) -> &str {
+    ticket.get(ticket.len().saturating_sub(16)..).unwrap_or_default()
+}
+
+/// The outcome of one step of a sign-in.
+pub(in crate::http) enum SignInStep {
+    /// They are signed in.
+    Complete(Session, Cookies),
+    /// The person must still present a second factor, with this ticket.
+    NeedsSecondFactor(Zeroizing<String>),
+}
+
+/// An answer in a sign-in. The inner error is about the person's credentials. The outer one is about the request: too
+/// many guesses, or a node that cannot answer.
+type SignInResult<T> = Result<Result<T, LoginFault>, ApiError>;
+
+impl SignInContext<'_> {
+    /// Checks a password, unless too many were wrong.
+    pub(in crate::http) async fn log_in(
+        self,
+        username: &str,
+        password: Zeroizing<String>,
+    ) -> SignInResult<SignInStep> {
+        // However a name is typed, wrong guesses count for the one user whom it means.
+        let user = self.app.handle.view().resolve_login_name(username);
+        let question = LogIn { username: username.to_owned(), password };
+        let answer = match self.wants {
+            SessionKind::Program | SessionKind::Tokens => self.attempt(&user, DuringBootstrap(question), None).await,
+            SessionKind::Browser | SessionKind::Persistent => self.attempt(&user, question, None).await,
+        };
+        if let Some(cause) = cause(&answer) {
+            self.app.meters.sign_in(self.app.password_method(&user), cause);
+        }
+        Ok(match answer? {
+            Ok(FirstFactorResult::In(logged_in)) => Ok(self.complete(logged_in, LogIn::NAME).await?),
+            Ok(FirstFactorResult::Half(ticket)) => Ok(SignInStep::NeedsSecondFactor(ticket.0)),
+            Err(fault) => Err(fault),
+        })
+    }
+
+    /// Checks a code that follows a password, unless too many were wrong.
+    pub(in crate::http) async fn verify_code(
+        self,
+        ticket: Zeroizing<String>,
+        code: Zeroizing<String>,
+    ) -> SignInResult<SignInStep> {
+        let user = match self.read_ticket(ticket.clone()).await? {
+            Ok(SecondFactorOptions { user, .. }) => user,
+            Err(fault) => return Ok(Err(fault)),
+        };
+        let proof = FactorProof::Code(code);
+        let kind = proof.kind();
+        // Replicate that the code was used before the person is signed in.
+        let answer = self
+            .attempt(&user, ForUser(user.clone(), VerifySecondFactor { ticket, proof }), Some(brief_wait()))
+            .await;
+        self.app.meters.second_factor(kind, cause(&answer).unwrap_or(telemetry::OK));
+        Ok(match answer? {
+            Ok(logged_in) => Ok(self.complete(logged_in, VerifySecondFactor::NAME).await?),
+            Err(fault) => Err(fault),
+        })
+    }
+
+    /// Signs somebody in without a second factor if their browser is trusted; `None` if it is not, or if the
+    /// request with this query needs the factor itself.
+    pub(in crate::http) async fn try_trusted_browser(
+        self,
+        query: &str,
+        ticket: Zeroizing<String>,
+    ) -> Result<Option<SignInStep>, ApiError> {
+        let Some(presented) = self.own_cookie(TRUSTED_COOKIE) else { return Ok(None) };
+        if requests_second_factor(&self.app.handle.view(), query) {
+            return Ok(None);
+        }
+        let proof = FactorProof::TrustedBrowser(presented);
+        let kind = proof.kind();
+        match self.app.ask(self.actor(), VerifySecondFactor { ticket, proof }, None).await?.0 {
+            Ok(logged_in) => {
+                self.app.meters.second_factor(kind, telemetry::OK);
+                self.complete(logged_in, LogIn::NAME).await.map(Some)
+            }
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Checks the answer of a passkey, and signs its owner in.
+    pub(in crate::http) async fn use_passkey(self, answer: PublicKeyCredential) -> SignInResult<SignInStep> {
+        let browser = self.own_cookie(TICKET_COOKIE).unwrap_or_default();
+        let owner = self.app.handle.view().passkey(&answer.id).map(|key| key.owner.clone()).unwrap_or_default();
+        let question = ForUser(owner.clone(), LogInWithPasskey { browser, answer });
+        let answer = self.app.ask(self.actor(), question, Some(brief_wait())).await.map(|(answer, _)| answer);
+        let answer = answer.map_err(ApiError::from);
+        if let Some(cause) = cause(&answer) {
+            self.app.meters.sign_in(SignInMethod::Passkey, cause);
+        }
+        match answer? {
+            Ok(logged_in) => {
+                if self.app.method_of(&logged_in.session) != SignInMethod::Passkey {
+                    self.app.meters.second_factor("passkey", telemetry::OK);
+                }
+                Ok(Ok(self.complete(logged_in, LogInWithPasskey::NAME).await?))
+            }
+            Err(fault) => {
+                self.app.note_refusal(&self.actor(), LogInWithPasskey::NAME, owner, &fault.to_string());
+                Ok(Err(fault))
+            }
+        }
+    }
+
+    /// Reads the ticket of the first factor: whose it is, and which second factors they have.
+    pub(in crate::http) async fn read_ticket(self, ticket: Zeroizing<String>) -> SignInResult<SecondFactorOptions> {
+        Ok(self.app.ask(self.actor(), ReadTicket { ticket }, None).await?.0)
+    }
+
+    /// Whether this is a valid enrolment ticket.
+    pub(in crate::http) async fn is_enrolment_ticket(self, ticket: &Zeroizing<String>) -> bool {
+        let question = ReadEnrolment(EnrolmentProof { ticket: ticket.clone(), link: None });
+        matches!(self.app.ask(self.actor(), question, None).await, Ok((Ok(_), _)))
+    }
+
+    /// Checks a password for an API. A user who must set up a second factor is refused, because that needs a browser.
+    pub(in crate::http) async fn log_in_enrolled(
+        self,
+        username: &str,
+        password: Zeroizing<String>,
+    ) -> Result<SignInStep, ApiError> {
+        let step = self.log_in(username, password).await??;
+        if let SignInStep::NeedsSecondFactor(ticket) = &step
+            && self.is_enrolment_ticket(ticket).await
+        {
+            let how =
+                "a policy requires two-factor authentication for this user: sign in with a browser to set it up";
+            return Err(ApiError::new(403, "enrollment_required", how));
+        }
+        Ok(step)
+    }
+
+    /// Deletes the ticket of a sign-in that stopped before the second factor. The person who begins anew may be somebody else.
+    pub(in crate::http) async fn forget_ticket(self) -> Option<HeaderValue> {
+        let is_ticket = self.read_ticket(self.own_cookie(TICKET_COOKIE)?).await.is_ok_and(|read| read.is_ok());
+        is_ticket.then(|| self.app.set_cookie(&self.app.cookie_name(TICKET_COOKIE), "", "Strict", 0))
+    }
+
+    /// The value of a cookie whose name ties it to this host, where this node speaks TLS itself.
+    pub(in crate::http) fn own_cookie(self, name: &str) -> Option<Zeroizing<String>> {
+        self.app.read_cookie(self.headers, name)
+    }
+
+    pub(in crate::http) fn actor(self) -> Actor {
+        Actor::Anonymous(self.address.to_string())
+    }
+
+    /// Checks a password or a code, and counts it if it is wrong.
+    async fn attempt<Q, T>(self, user: &str, question: Q, concern: Option<WriteConcern>) -> SignInResult<T>
+    where
+        Q: Question<Answer = Result<T, LoginFault>>,
+        T: Send + 'static,
+    {
+        let app = self.app;
+        let known = self.known_browser(user).await?;
+        let Some(reservation) = app.reserve_guess(user, known, self.address) else {
+            let why = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
+                 minutes, or use another browser in which the user has signed in before";
+            app.note_refusal(&self.actor(), Q::NAME, audit_user_name(&app.handle.view(), user), why);
+            return Err(ApiError::new(429, "too_many_guesses", why));
+        };
+        let (answer, _) = app.ask(self.actor(), Attempt(question, reservation), concern).await?;
+        if let Err(fault) = &answer {
+            let view = app.handle.view();
+            let name = audit_user_name(&view, user);
+            // The caller does not learn that an account is disabled, but administrators see it in the audit trail.
+            let is_disabled =
+                *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
+            let why = if is_disabled {
+                DenialReason::Disabled.name().to_owned()
+            } else {
+                attribution::reason(&view, user, *fault)
+            };
+            app.note_refusal(&self.actor(), Q::NAME, name, &why);
+        }
+        Ok(answer)
+    }
+
+    /// The cookie of a browser with which this user signed in before.
+    async fn known_browser(self, user: &str) -> Result<Option<String>, ApiError> {
+        let Some(presented) = cookie(self.headers, BROWSER_COOKIE) else { return Ok(None) };
+        let question = IsKnownBrowser { cookie: Zeroizing::new(presented.to_owned()), user: user.to_owned() };
+        let is_known = self.app.ask(self.actor(), question, None).await?.0;
+        Ok(is_known.then(|| presented.to_owned()))
+    }
+
+    /// Ends a sign-in: writes it to the audit trail, lists the session, and makes the cookies. A sign-in that has
+    /// just added its user to a group may fall under a policy, and then continues with a ticket instead.
+    pub(in crate::http) async fn complete(
+        self,
+        logged_in: IssuedSession,
+        how: &'static str,
+    ) -> Result<SignInStep, ApiError> {
+        let app = self.app;
+        if !logged_in.session.meets_policy(&app.handle.view()) {
+            let question = DemandSecondFactor { session: logged_in.session, is_permitted: false };
+            return Ok(SignInStep::NeedsSecondFactor(app.ask(self.actor(), question, None).await?.0?.0));
+        }
+        let logged_in = match self.wants {
+            SessionKind::Program | SessionKind::Tokens => logged_in,
+            kind @ (SessionKind::Browser | SessionKind::Persistent) => {
+                let stays = kind == SessionKind::Persistent || mutants::on(Mutant::SessionAlwaysPersistent);
+                let question = IssueBrowserSession { session: logged_in.session, stays };
+                app.ask(self.actor(), question, None).await?.0?
+            }
+        };
+        let IssuedSession { cookie, session } = self.continue_or_replace(logged_in).await?;
+        let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
+        let mut cookies = Cookies::new(app, &cookie, left_s, session.stays || self.wants == SessionKind::Program);
+        // After a link and a second factor, the sign-in is complete only when the link is used.
+        if !session.is_only_for_link() {
+            app.note_sign_in(&self.actor(), how, &session);
+            app.list_session(&session, app.source_of(self.address, self.headers));
+            let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
+            let method = if is_link { SignInMethod::Link } else { app.method_of(&session) };
+            app.meters.sign_in(method, telemetry::OK);
+            // A valid cookie is not replaced, because a new one would reset its count of wrong guesses.
+            if self.known_browser(&session.user).await?.is_none() {
+                cookies.remember_browser(app, &session.user).await?;
+            }
+        }
+        if self.own_cookie(TICKET_COOKIE).is_some() {
+            cookies.0.push(app.set_cookie(&app.cookie_name(TICKET_COOKIE), "", "Strict", 0));
+        }
+        Ok(SignInStep::Complete(session, cookies))
+    }
+
+    /// Continues the session whose cookie came with the request, or else ends it.
+    async fn continue_or_replace(self, logged_in: IssuedSession) -> Result<IssuedSession, ApiError> {
+        let Some(former) = cookie_of(self.app, self.headers) else { return Ok(logged_in) };
+        let actor = Actor::User(logged_in.session.user.clone());
+        let question = RenewSession { session: logged_in.session, former };
+        let RenewedSession { logged_in, replaced } = self.app.ask(actor, question, None).await?.0?;
+        // A program may keep the cookies of several users, so only a browser loses the former one.
+        let is_browser = matches!(self.wants, SessionKind::Browser | SessionKind::Persistent);
+        if let Some(replaced) = replaced.filter(|_| is_browser) {
+            self.app.end_session(replaced).await?;
+        }
+        Ok(logged_in)
+    }
+}
+
+/// Why nobody was signed in, by the name of the error that the API has for it.
+fn cause<T>(answer: &SignInResult<T>) -> Option<&'static str> {
+    match answer {
+        Ok(Ok(_)) => None,
+        Ok(Err(fault)) => Some(ApiError::from(*fault).error),
+        Err(error) => Some(error.error),
+    }
+}
+
+/// The cookies that a browser gets after a sign-in; that of the session comes first.
+pub(in crate::http) struct Cookies(Vec<HeaderValue>);
+
+impl Cookies {
+    /// Without "Stay signed in" the session cookie has no lifetime, so the browser discards it when it closes.
+    fn new(app: &App, cookie: &str, left_s: u64, stays: bool) -> Cookies {
+        let is_persistent = stays || mutants::on(Mutant::CookieOutlivesBrowser);
+        Cookies(vec![session_cookie(app, cookie, is_persistent.then_some(left_s))])
+    }
+
+    /// Replaces the session cookie outside a sign-in. The cookie itself records whether the user stays signed in.
+    pub(in crate::http) fn of_session(app: &App, cookie: &str, left_s: u64) -> Cookies {
+        let question = OpenSession { cookie: Zeroizing::new(cookie.to_owned()) };
+        let session = try_from_view(&question, &app.handle.view(), app.clock.now(), &app.crypto).and_then(Result::ok);
+        Cookies::new(app, cookie, left_s, session.is_some_and(|session| session.stays))
+    }
+
+    /// Adds the cookie of a known browser, whose wrong guesses are counted separately.
+    pub(in crate::http) async fn remember_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
+        let question = RememberBrowser { user: user.to_owned() };
+        let browser = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+        self.0.extend(browser.map(|value| app.set_cookie(BROWSER_COOKIE, &value, "Lax", BROWSER_MAX_AGE_S)));
+        Ok(())
+    }
+
+    /// Adds the cookie of a trusted browser, in which no second factor is asked for.
+    pub(in crate::http) async fn trust(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
+        let question = TrustBrowser { user: user.to_owned() };
+        let trusted = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+        let name = app.cookie_name(TRUSTED_COOKIE);
+        self.0.extend(trusted.map(|value| app.set_cookie(&name, &value, "Strict", TRUST_TTL_MS / 1000)));
+        Ok(())
+    }
+
+    /// Adds the deletion of cookies, each given by its name and its `SameSite` attribute.
+    pub(in crate::http) fn delete(&mut self, app: &App, cookies: &[(&str, &str)]) {
+        self.0
+            .extend(cookies.iter().map(|(name, same_site)| app.set_cookie(&app.cookie_name(name), "", same_site, 0)));
+    }
+
+    pub(in crate::http) fn set(self, headers: &mut HeaderMap) {
+        for cookie in self.0 {
+            headers.append(SET_COOKIE, cookie);
+        }
+    }
+}
+
+impl App {
+    /// The first factor of a session.
+    fn method_of(&self, session: &Session) -> SignInMethod {
+        match session.amr.first().map(String::as_str) {
+            Some(amr::UPSTREAM) => SignInMethod::Provider,
+            Some(amr::KERBEROS) => SignInMethod::Kerberos,
+            Some(amr::HARDWARE_KEY | amr::SOFTWARE_KEY) => SignInMethod::Passkey,
+            _ => self.password_method(&session.user),
+        }
+    }
+
+    /// Whether this server or the directory checks a user's password. The directory also has people who are unknown
+    /// here.
+    fn password_method(&self, user: &str) -> SignInMethod {
+        let view = self.handle.view();
+        let is_ours = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
+        if view.directory().is_none() || is_ours { SignInMethod::Password } else { SignInMethod::Directory }
+    }
+
+    /// The name of a cookie. Where this node speaks TLS itself, it has the prefix that ties the cookie to this host.
+    pub(in crate::http) fn cookie_name(&self, name: &str) -> String {
+        if self.over_tls { with_host_prefix(name) } else { name.to_owned() }
+    }
+
+    /// Reads a cookie. Behind a proxy that terminates TLS, the `__Host-` prefix is optional, because a node that
+    /// serves TLS itself may have set the cookie. A node that serves TLS requires the prefix, because other hosts in
+    /// the same domain can set a cookie without it.
+    pub(in crate::http) fn read_cookie(&self, headers: &HeaderMap, name: &str) -> Option<Zeroizing<String>> {
+        let own = cookie(headers, &self.cookie_name(name));
+        let kept = own.or_else(|| if self.over_tls { None } else { cookie(headers, &with_host_prefix(name)) });
+        kept.map(|value| Zeroizing::new(value.to_owned()))
+    }
+
+    /// The header that sets a cookie, or deletes it if `max_age_s` is 0.
+    pub(in crate::http) fn set_cookie(
+        &self,
+        name: &str,
+        value: &str,
+        same_site: &str,
+        max_age_s: u64,
+    ) -> HeaderValue {
+        self.cookie_header(name, value, same_site, Some(max_age_s))
+    }
+
+    /// Like [`App::set_cookie`]. Without `max_age_s`, the cookie ends with the browser.
+    pub(super) fn cookie_header(
+        &self,
+        name: &str,
+        value: &str,
+        same_site: &str,
+        max_age_s: Option<u64>,
+    ) -> HeaderValue {
+        let max_age = max_age_s.map(|seconds| format!("; Max-Age={seconds}")).unwrap_or_default();
+        let is_https = self.origin.starts_with("https://") && !mutants::on(Mutant::CookieInsecureBehindProxy);
+        let secure = if self.over_tls || is_https { "; Secure" } else { "" };
+        let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/{max_age}");
+        let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a sealed cookie is base64url");
+        cookie.set_sensitive(true);
+        cookie
+    }
+}
+
+/// Browsers take a cookie with this prefix from this very host alone, over TLS (RFC 6265bis, section 4.1.3.2).
+fn with_host_prefix(name: &str) -> String {
+    format!("__Host-{name}")
+}

@@ -1,0 +1,528 @@
+//! The sign-in and sign-out pages. Each works without JavaScript. Only forms from this server's own pages change
+//! state; a form from an app only delivers its request.
+
+use std::net::SocketAddr;
+
+use askama::Template;
+use axum::body::Bytes;
+use axum::extract::{ConnectInfo, Path, RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderValue, REFERRER_POLICY, SET_COOKIE};
+use symbolon_core::admin::EndSession;
+use symbolon_core::config::Upstream;
+use symbolon_core::login::{LoginFault, Session};
+use symbolon_core::oauth::{
+    self, Authorization, Authorize, ConfirmSignIn, FindLogoutRedirect, LogoutOutcome, LogoutRedirect, SignOut,
+};
+use symbolon_core::request::{Actor, Unavailable};
+use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
+use zeroize::Zeroizing;
+
+use super::session::{self, MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
+use super::sign_in::{Cookies, SignInContext, SignInStep};
+use super::{access_denied, kerberos, link, pending, second_factor};
+use crate::http::ApiError;
+use crate::http::account::enrolment;
+use crate::http::middleware::origin::drops_secure_cookies;
+use crate::http::middleware::read::{self, FormFields};
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::problem::{https_required_page, invalid_request_page, try_later_page, unavailable_page};
+use crate::http::pages::response::{reject_form, render, render_with, see_other, with_logo};
+use crate::http::pages::{PageContext, Site};
+use crate::i18n::SafeHtml;
+
+/// The maximum size in bytes of a request from an app.
+pub(in crate::http) const MAX_BYTES: usize = 16 << 10;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/authorize", get(authorize).post(authorize_by_form))
+        .route("/ui/sign-in", get(kerberos::sign_in_page).post(sign_in))
+        .route("/ui/sign-out", get(confirm_sign_out).post(sign_out))
+        .route("/ui/assets/{name}", get(asset))
+        .merge(super::consent::routes())
+}
+
+/// The page that sends the answer to an app as a form (OAuth 2.0 Form Post Response Mode).
+#[derive(Template)]
+#[template(path = "form-post.html")]
+struct FormPostPage<'a> {
+    site: Site,
+    app: &'a str,
+    letter: String,
+    address: &'a str,
+    fields: &'a [(&'static str, String)],
+}
+
+#[derive(Template)]
+#[template(path = "sign-in.html")]
+struct SignInPage<'a> {
+    site: Site,
+    logo: Option<String>,
+    /// The app to which the person goes on; `None` for a page of ours.
+    app: Option<&'a oauth::App>,
+    letter: String,
+    request: &'a str,
+    username: &'a str,
+    refuse: String,
+    problem: Option<SafeHtml<'a>>,
+    /// Other providers at which people may sign in.
+    upstreams: Vec<&'a Upstream>,
+    /// False if the user who signs in again has no password.
+    asks_password: bool,
+    /// Whether the page has a button for passkeys.
+    offers_passkey: bool,
+    offers_kerberos: bool,
+    /// Whether people who forgot their password get a mail.
+    has_mail: bool,
+    /// Whether the box to stay signed in is ticked; `None` if the page has none.
+    stays: Option<bool>,
+    /// The whole days for which people stay signed in.
+    stay_days: usize,
+}
+
+/// The page after a form, which leads on by itself. A redirect would not do: browsers apply `form-action` to each redirect after a form, and this
+/// server does not know where an app redirects people in the end.
+#[derive(Template)]
+#[template(path = "signed-in.html")]
+struct SignedInPage<'a> {
+    site: Site,
+    headline: SafeHtml<'a>,
+    next: String,
+}
+
+/// Answers a form with a page that leads on to `next`.
+pub(in crate::http) fn continue_to(app: &PageContext, headline: SafeHtml<'_>, next: String) -> Response {
+    render(&SignedInPage { site: app.site(), headline, next })
+}
+
+#[derive(Template)]
+#[template(path = "sign-out.html")]
+struct SignOutPage<'a> {
+    site: Site,
+    name: &'a str,
+    request: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "signed-out.html")]
+struct SignedOutPage {
+    site: Site,
+    /// The app that asked for the logout, and the address that it registered for the way back.
+    back: Option<LogoutRedirect>,
+}
+
+/// The authorization endpoint (RFC 6749, section 3.1).
+async fn authorize(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = query.unwrap_or_default();
+    let question = Authorize::new(&query, cookie_of(&app, &headers));
+    match app.authorize(peer.ip(), question).await {
+        Ok((Authorization::SignIn { request, .. }, _)) => pending::sign_in_first(&app, &request),
+        Ok((Authorization::Consent(asking), _)) => {
+            see_other(&format!("{}/ui/consent?{}", app.site().root, asking.request))
+        }
+        Ok((Authorization::NotNow(why), _)) => retry_page(&app, why),
+        Ok((other, _)) => pending::forget(&app, &headers, return_to_app(&app, &other)),
+        Err(unavailable) => retry_page(&app, &unavailable.to_string()),
+    }
+}
+
+/// A page that the browser reloads by itself after a moment: other nodes were asked, and did not answer in time.
+pub(in crate::http) fn retry_page(app: &PageContext, why: &str) -> Response {
+    let mut response = unavailable_page(app, why);
+    response.headers_mut().insert("refresh", HeaderValue::from_static("2"));
+    response
+}
+
+/// The authorization endpoint by POST. It redirects to itself by GET, since browsers send the session cookie from another site only with that.
+async fn authorize_by_form(app: PageContext, request: Request) -> Response {
+    let is_form = read::is_type(request.headers(), "application/x-www-form-urlencoded");
+    let form = read::body(request.into_body(), MAX_BYTES).await.ok().filter(|_| is_form);
+    match form.and_then(|form| String::from_utf8(form.to_vec()).ok()) {
+        Some(query) if query.bytes().all(|byte| byte.is_ascii_graphic()) => {
+            see_other(&format!("{}/authorize?{query}", app.site().root))
+        }
+        _ => invalid_request_page(
+            &app,
+            &Authorization::Broken {
+                app: None,
+                problem: "the request body is not a valid form",
+                received: String::new(),
+            },
+        ),
+    }
+}
+
+/// The page on which somebody signs in for an app.
+pub(super) async fn show(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = query.unwrap_or_default();
+    let query = or_account(&query);
+    let (visitor, is_ours) = (SignInContext::in_browser(&app, peer.ip(), &headers), own_page(query).is_some());
+    if is_ours && let Some(redirect) = enrolment::after_session(&app, visitor, query).await {
+        return redirect;
+    }
+    // People with a session were sent here to sign in once more. For one of our pages their name is filled in. For an
+    // app, the session only spares users without a password the password field.
+    let session = session::open(&app, &headers, peer.ip().to_string()).await.ok();
+    let session = session.filter(|session| is_ours || app.handle.view().is_passkey_only(&session.user));
+    let typed = session.as_ref().map_or_else(SignInInput::default, |session| SignInInput {
+        username: &session.user,
+        stays: session.stays,
+        is_signed_in: true,
+    });
+    let mut response = filled_page(&app, peer, query, typed, None).await;
+    for forget in visitor.forget_ticket().await.into_iter().chain(enrolment::forget(&app, visitor)) {
+        response.headers_mut().append(SET_COOKIE, forget);
+    }
+    response
+}
+
+/// The address at which the sign-in for this request begins: the sign-in page, or the page of an invitation or reset link, which stands for the
+/// password.
+pub(in crate::http) fn first_step(app: &PageContext, query: &str) -> String {
+    match own_page(query) {
+        Some(link::PAGE) => app.site().at(link::PAGE),
+        _ => format!("{}/ui/sign-in?{query}", app.site().root),
+    }
+}
+
+/// Shows the first step again after a later step has timed out.
+pub(in crate::http) async fn restart_sign_in(
+    app: &PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    query: &str,
+) -> Response {
+    if own_page(query) == Some(link::PAGE) {
+        return see_other(&first_step(app, query));
+    }
+    page(app, peer, query, "", Some(app.text.sign_in.too_late())).await
+}
+
+pub(in crate::http) async fn page(
+    app: &PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    query: &str,
+    username: &str,
+    problem: Option<SafeHtml<'_>>,
+) -> Response {
+    filled_page(app, peer, query, SignInInput { username, ..SignInInput::default() }, problem).await
+}
+
+/// The entries of the sign-in form that the page shows again.
+#[derive(Clone, Copy, Default)]
+struct SignInInput<'a> {
+    username: &'a str,
+    stays: bool,
+    /// Whether the name comes from the browser's session. Only then may the page reveal the user's sign-in methods.
+    is_signed_in: bool,
+}
+
+async fn filled_page(
+    app: &PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    query: &str,
+    SignInInput { username, stays, is_signed_in }: SignInInput<'_>,
+    problem: Option<SafeHtml<'_>>,
+) -> Response {
+    let stays = app.handle.view().allows_stay_signed_in().then_some(stays);
+    let offers_kerberos = !is_signed_in && kerberos::is_offered(app, peer, query).await;
+    let form = |client: Option<&oauth::App>, request: &str, username: &str, is_signed_in: bool| {
+        let site = app.site();
+        let letter = client.map(|client| initial_of(&client.name)).unwrap_or_default();
+        let refuse = format!("{}/authorize?{}", site.root, Authorize::refusal(query));
+        let view = app.handle.view();
+        let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
+        let is_linked =
+            |upstream: &&Upstream| accounts.iter().any(|(_, account)| account.issuer == upstream.account_issuer());
+        let linked: Vec<&Upstream> = view.upstreams().filter(is_linked).collect();
+        let has_passkey = is_signed_in && !view.usable_passkeys(username).is_empty();
+        let asks_password = view.credential(username).is_some() || (linked.is_empty() && !has_passkey);
+        let upstreams = if asks_password { view.upstreams().collect() } else { linked };
+        let offers_passkey = site.has_passkeys && (asks_password || has_passkey);
+        let (problem, stay_days) = (problem.clone(), (view.stay_ttl().as_secs() / 86_400) as usize);
+        let has_mail = app.mailer.is_there();
+        let page = SignInPage {
+            site,
+            app: client,
+            logo: client.and_then(|client| crate::http::pages::app_logos::request_url(&view, client)),
+            letter,
+            request,
+            username: if is_signed_in { view.user_name(username) } else { username },
+            refuse,
+            problem,
+            upstreams,
+            asks_password,
+            offers_passkey,
+            offers_kerberos,
+            has_mail,
+            stays,
+            stay_days,
+        };
+        let response = if page.problem.is_some() { reject_form(&page) } else { render(&page) };
+        with_logo(response, client)
+    };
+    if own_page(query).is_some() {
+        return form(None, query, username, is_signed_in);
+    }
+    let question = Authorize::new(query, None);
+    match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
+        Ok((Authorization::SignIn { app: client, request, hint }, _)) => {
+            let hint = hint.as_deref().unwrap_or_default();
+            // An app that names another user gets the full form.
+            let is_other =
+                is_signed_in && !hint.is_empty() && app.handle.view().find_user(hint).as_deref() != Some(username);
+            let username = if username.is_empty() || is_other { hint } else { username };
+            form(Some(&client), &request, username, is_signed_in && !is_other)
+        }
+        Ok((other, _)) => return_to_app(app, &other),
+        Err(unavailable) => unavailable_page(app, &unavailable.to_string()),
+    }
+}
+
+async fn sign_in(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let field = |name: &str| form.get(name).unwrap_or_default();
+    let (query, username) = (or_account(field("request")), field("username"));
+    let password = Zeroizing::new(field("password").to_owned());
+    let app = app.for_request(query);
+    let text = &app.text.sign_in;
+    if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
+        return Ok(page(&app, peer, query, "", Some(text.wrong())).await);
+    }
+    if drops_secure_cookies(&app, &headers) {
+        return Ok(https_required_page(&app, query));
+    }
+    let stays = form.get("stay").is_some();
+    let again =
+        |problem| filled_page(&app, peer, query, SignInInput { username, stays, is_signed_in: false }, Some(problem));
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers).staying(stays);
+    let entry = match visitor.log_in(username, password).await {
+        Ok(Ok(entry)) => entry,
+        Ok(Err(LoginFault::BadCredentials)) => return Ok(again(text.wrong()).await),
+        Ok(Err(LoginFault::MustChange)) => return Ok(again(app.text.upstreams.must_change()).await),
+        Ok(Err(LoginFault::Ended)) => return Ok(again(app.text.upstreams.ended()).await),
+        Ok(Err(fault @ LoginFault::DirectorySilent)) => {
+            return Ok(try_later_page(&app, text.no_directory(), &fault.to_string()));
+        }
+        Ok(Err(fault)) => return Ok(unavailable_page(&app, &fault.to_string())),
+        Err(error) if error.status == 429 => return Ok(again(text.too_many()).await),
+        Err(error) => return Ok(unavailable_page(&app, &error.message)),
+    };
+    // This server's own pages control the account and the cluster, so they require the second factor even in a
+    // trusted browser.
+    let entry = match entry {
+        SignInStep::NeedsSecondFactor(ticket) if own_page(query).is_none() => {
+            visitor.try_trusted_browser(query, ticket.clone()).await?.unwrap_or(SignInStep::NeedsSecondFactor(ticket))
+        }
+        entry => entry,
+    };
+    Ok(match entry {
+        SignInStep::Complete(session, cookies) => signed_in(&app, query, session, cookies).await,
+        SignInStep::NeedsSecondFactor(ticket) => second_factor::begin(&app, query, &ticket, stays),
+    })
+}
+
+/// The page that goes on after somebody signed in.
+pub(in crate::http) async fn signed_in(
+    app: &PageContext,
+    query: &str,
+    session: Session,
+    cookies: Cookies,
+) -> Response {
+    let mut response = continue_to(app, app.text.sign_in.done(), next_url(app, query, session).await);
+    cookies.set(response.headers_mut());
+    response
+}
+
+/// The address at which people go on after they signed in: the request of the app that sent them, or a page of ours.
+pub(in crate::http) async fn next_url(app: &PageContext, query: &str, session: Session) -> String {
+    let root = app.site().root;
+    if query.is_empty() {
+        return format!("{root}/ui/account");
+    }
+    if let Some(page) = own_page(query) {
+        return format!("{root}{}", page.replace(AMPERSAND_ESCAPE, "&"));
+    }
+    let actor = Actor::User(session.user.clone());
+    let confirm = ConfirmSignIn { query: query.to_owned(), session };
+    let proven = app.ask(actor, confirm, None).await.ok().and_then(|(proven, _)| proven);
+    format!("{root}/authorize?{}", proven.as_deref().unwrap_or(query))
+}
+
+/// The query, or one that leads to the account page if there is none: people may open the sign-in page from a bookmark.
+pub(in crate::http) fn or_account(query: &str) -> &str {
+    if query.is_empty() { "to=/ui/account" } else { query }
+}
+
+/// Stands for `&` within the value of `to`, which an `&` would end.
+const AMPERSAND_ESCAPE: char = ';';
+
+/// The page of ours to which a query such as `to=/ui/account` leads, with [`AMPERSAND_ESCAPE`] in its address. It never leads elsewhere.
+pub(in crate::http) fn own_page(query: &str) -> Option<&str> {
+    let is_of_page = |letter| is_plain(letter) || letter == AMPERSAND_ESCAPE;
+    query.strip_prefix("to=").filter(|page| page.starts_with("/ui/") && page.chars().all(is_of_page))
+}
+
+fn is_plain(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || "/-_.~%=?+".contains(letter)
+}
+
+/// Sends somebody to sign in, and then to this page of ours, with its query string.
+pub(in crate::http) fn sign_in_for(app: &PageContext, page: &str) -> Response {
+    let encoded = page.bytes().map(|byte| match char::from(byte) {
+        '&' => AMPERSAND_ESCAPE.to_string(),
+        letter if is_plain(letter) => letter.to_string(),
+        _ => format!("%{byte:02X}"),
+    });
+    see_other(&format!("{}/ui/sign-in?to={}", app.site().root, encoded.collect::<String>()))
+}
+
+/// The page for signing out, to which apps may send people (OpenID Connect RP-Initiated Logout).
+async fn confirm_sign_out(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = query.unwrap_or_default();
+    let answer = evaluate_logout(&app, peer, &query, &headers).await;
+    if matches!(answer, Ok(LogoutOutcome::Ask(_) | LogoutOutcome::AtOnce(_, None))) {
+        app.note_rejected_logout_redirect(peer.ip(), &query).await;
+    }
+    match answer {
+        Ok(LogoutOutcome::Ask(session)) => {
+            render(&SignOutPage { site: app.site(), name: &session.user, request: &query })
+        }
+        Ok(LogoutOutcome::AtOnce(session, Some(redirect))) => finish_sign_out(&app, session, Some(redirect)).await,
+        Ok(LogoutOutcome::AtOnce(session, None)) => stay_signed_out(&app, peer, session, query).await,
+        Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is still starting"),
+        Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
+    }
+}
+
+async fn sign_out(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    from_here: Result<SameOrigin, ApiError>,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let body = read::body(request.into_body(), MAX_BYTES).await?;
+    if from_here.is_err() {
+        // An app sent its request as a form. This redirects to the same request by GET, since browsers send the session cookie from another site only
+        // with that.
+        let query = String::from_utf8(body.to_vec()).unwrap_or_default();
+        return Ok(see_other(&format!("{}/ui/sign-out?{query}", app.site().root)));
+    }
+    let query = FormFields::parse(&body)?.get("request").unwrap_or_default().to_owned();
+    let app = app.for_request(&query);
+    Ok(match evaluate_logout(&app, peer, &query, &headers).await {
+        // `form-action` lets no form of ours redirect to an app, so this page is the end. It has a link to the app at most.
+        Ok(LogoutOutcome::Ask(session)) => stay_signed_out(&app, peer, Some(session), query).await,
+        Ok(LogoutOutcome::AtOnce(session, _)) => stay_signed_out(&app, peer, session, query).await,
+        // The session may still be valid, so the browser keeps its cookie and can end it later.
+        Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is still starting"),
+        Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
+    })
+}
+
+async fn evaluate_logout(
+    app: &PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    query: &str,
+    headers: &HeaderMap,
+) -> Result<LogoutOutcome, Unavailable> {
+    let question = SignOut { query: query.to_owned(), cookie: cookie_of(app, headers) };
+    Ok(app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await?.0)
+}
+
+/// Ends a session, and leads back to the app that asked for it, or says that nobody is signed in.
+pub(in crate::http) async fn finish_sign_out(
+    app: &PageContext,
+    session: Option<Session>,
+    redirect: Option<LogoutRedirect>,
+) -> Response {
+    let last = match &redirect {
+        Some(redirect) => see_other(&redirect.address),
+        None => render(&SignedOutPage { site: app.site(), back: None }),
+    };
+    end(app, session, last).await
+}
+
+/// Ends a session, and confirms it on a page. The page has a link to the app, if the request names an address that is
+/// registered for that.
+async fn stay_signed_out(
+    app: &PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    session: Option<Session>,
+    query: String,
+) -> Response {
+    let found = app.ask(Actor::Anonymous(peer.ip().to_string()), FindLogoutRedirect { query }, None).await;
+    let back = found.ok().and_then(|(back, _)| back);
+    end(app, session, render(&SignedOutPage { site: app.site(), back })).await
+}
+
+/// Ends a session before its browser gets this answer.
+async fn end(app: &PageContext, session: Option<Session>, mut last: Response) -> Response {
+    if let Some(session) = session {
+        let question = EndSession { sid: session.sid, expires: Some(session.expires) };
+        match app.ask(Actor::User(session.user), question, app.sign_out_concern()).await {
+            Ok((Ok(()), _)) => app.notify_logout(session.sid),
+            Ok((Err(refusal), _)) => return unavailable_page(app, &refusal.to_string()),
+            Err(unavailable) => return unavailable_page(app, &unavailable.to_string()),
+        }
+    }
+    last.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
+    kerberos::mark_signed_out(app, last)
+}
+
+pub(in crate::http) async fn asset(Path(name): Path<String>) -> Response {
+    let (content_type, bytes) = match name.as_str() {
+        "symbolon.css" => ("text/css", &include_bytes!("../../../templates/assets/symbolon.css")[..]),
+        "go.js" => ("text/javascript", &include_bytes!("../../../templates/assets/go.js")[..]),
+        "app.js" => ("text/javascript", &include_bytes!("../../../templates/assets/app.js")[..]),
+        "passkeys.js" => ("text/javascript", &include_bytes!("../../../templates/assets/passkeys.js")[..]),
+        "mark.svg" => ("image/svg+xml", &include_bytes!("../../../templates/assets/mark.svg")[..]),
+        _ => return ApiError::new(404, "not_found", "no resource exists at this path").into_response(),
+    };
+    let headers = [(CONTENT_TYPE, content_type), (CACHE_CONTROL, "public, max-age=3600")];
+    (headers, Bytes::from_static(bytes)).into_response()
+}
+
+/// The first letter of a name, for the round badge that stands for it on pages.
+pub(in crate::http) fn initial_of(name: &str) -> String {
+    name.chars().next().map(|first| first.to_uppercase().to_string()).unwrap_or_default()
+}
+
+/// Sends the browser back to the app, if the redirect URI can be trusted.
+pub(in crate::http) fn return_to_app(app: &PageContext, answer: &Authorization) -> Response {
+    match answer {
+        Authorization::Back(address) => see_other(address),
+        Authorization::Post { app: name, address, fields } => {
+            let (site, letter) = (app.site(), initial_of(name));
+            // The form goes to the app, whose address was checked.
+            let mut response = render_with(&FormPostPage { site, app: name, letter, address, fields }, "*");
+            // Many apps check the `Origin` of a form. Under `same-origin` browsers would send `null`.
+            response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("strict-origin"));
+            response
+        }
+        Authorization::Barred(denial) => access_denied::page(app, denial),
+        other => invalid_request_page(app, other),
+    }
+}

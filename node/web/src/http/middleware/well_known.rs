@@ -1,0 +1,88 @@
+//! Serves general well-known URIs, and normalizes request paths that have an extra slash.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
+use hyper::{Method, Request, Uri};
+use serde_json::json;
+use symbolon_server_base::formats::urls;
+
+use super::cors::preflight;
+use super::read::Params;
+use super::routing::{Routes, get};
+use crate::http::ops::setup;
+use crate::http::pages::PageContext;
+use crate::http::pages::response::see_other;
+use crate::http::{ApiError, App};
+use crate::setup::first_start::link;
+
+/// The link relation of an OpenID provider in WebFinger (OpenID Connect Discovery 1.0, section 2).
+const ISSUER: &str = "http://openid.net/specs/connect/1.0/issuer";
+/// Documents after whose well-known address the path of the issuer may follow (RFC 8414, section 3.1).
+const METADATA: [&str; 2] = ["oauth-authorization-server", "openid-configuration"];
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/.well-known/change-password", get(to_password))
+        .route("/.well-known/webfinger", get(webfinger).options(preflight))
+        .route(link::PATH, get(setup::already_set_up).post(setup::already_set_up))
+}
+
+/// Password managers send people here (W3C, A Well-Known URL for Changing Passwords).
+async fn to_password(app: PageContext) -> Response {
+    see_other(&app.site().at("/ui/account?open=password"))
+}
+
+/// WebFinger: names the server that signs people in (RFC 7033). The answer is the same for everybody, so it does not
+/// reveal who has an account.
+async fn webfinger(
+    State(app): State<Arc<App>>,
+    Params(params): Params<Vec<(String, String)>>,
+) -> Result<Response, ApiError> {
+    let all = |name: &'static str| params.iter().filter(move |(of, _)| of == name).map(|(_, value)| value.as_str());
+    let Some(subject) = all("resource").next().filter(|resource| resource.contains(':')) else {
+        let why = "resource must be a URI such as acct:eva@example.org (RFC 7033, section 4.1)";
+        return Err(ApiError::new(400, "invalid", why));
+    };
+    let is_wanted = all("rel").next().is_none() || all("rel").any(|rel| rel == ISSUER);
+    let issuer = json!({ "rel": ISSUER, "href": app.handle.view().config.issuer });
+    let links: Vec<_> = is_wanted.then_some(issuer).into_iter().collect();
+    let headers = [(CONTENT_TYPE, "application/jrd+json"), (CACHE_CONTROL, "public, max-age=3600")];
+    Ok((headers, json!({ "subject": subject, "links": links }).to_string()).into_response())
+}
+
+/// Corrects the path of a request with a slash too many. Only pages and well-known documents have more than one spelling: a proxy that blocks other
+/// endpoints by their paths would not know the further ones.
+pub(in crate::http) fn normalize_path<B>(app: &App, request: &mut Request<B>) {
+    if !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
+        return;
+    }
+    let Some(path) = canonical_path(request.uri().path(), &app.handle.view().config.issuer) else { return };
+    set_path(request, &path);
+}
+
+/// Replaces the path of a request, and keeps its query.
+pub(in crate::http) fn set_path<B>(request: &mut Request<B>, path: &str) {
+    let mut parts = request.uri().clone().into_parts();
+    let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+    parts.path_and_query = format!("{path}{query}").parse().ok();
+    if let Ok(address) = Uri::from_parts(parts) {
+        *request.uri_mut() = address;
+    }
+}
+
+/// The correct path, if `path` has a slash too many. Many people type an issuer with a slash at the end, and apps then
+/// ask for `//.well-known/…`.
+fn canonical_path(path: &str, issuer: &str) -> Option<String> {
+    let bare = path.trim_end_matches('/');
+    let Some(document) = bare.trim_start_matches('/').strip_prefix(".well-known/") else {
+        return (bare.len() < path.len() && bare.starts_with("/ui/")).then(|| bare.to_owned());
+    };
+    let of_issuer = urls::issuer_path(issuer);
+    let named = document.split_once('/').filter(|(name, path)| METADATA.contains(name) && of_issuer == Some(*path));
+    let document = named.map_or(document, |(name, _)| name);
+    let canonical = format!("/.well-known/{document}");
+    (canonical != path).then_some(canonical)
+}

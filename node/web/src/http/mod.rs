@@ -1,0 +1,473 @@
+//! The HTTP interface: it parses requests, asks the core, and renders the answers. It has no rules of its own. Each family of routes is a file.
+
+mod account;
+mod admin;
+mod apps;
+mod console;
+mod edit_form;
+mod login;
+mod middleware;
+mod oauth;
+mod openapi;
+mod ops;
+mod pages;
+mod peer;
+mod revocation_probe;
+
+use std::net::{IpAddr, SocketAddr};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::{Duration, UNIX_EPOCH};
+
+use arc_swap::ArcSwap;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::ConnectInfo;
+use axum::middleware::{from_fn, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use hyper::body::Incoming;
+use hyper::header::{DATE, HOST, HeaderValue};
+use hyper::{Request, Version};
+use symbolon_core::crypto::{Crypto, SigningKey};
+use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_server_base::callers::TrustedProxies;
+use symbolon_server_base::certificate::CertificateFiles;
+use symbolon_server_base::cluster::link::Links;
+use symbolon_server_base::cluster::members::PeerQueryClient;
+use symbolon_server_base::config::IssuerLocation;
+use symbolon_server_base::formats::urls::origin_of;
+use symbolon_server_base::mail::Mailer;
+use symbolon_server_base::net::server;
+use symbolon_server_base::pki::tls::ServerTls;
+use symbolon_server_base::ports::{BlockingPool, BoxFuture, Clock, Kerberos, PodVerifier, Ports, Storage};
+use symbolon_server_base::runtime::handle::Handle;
+use symbolon_server_base::runtime::task;
+use symbolon_server_base::telemetry::{Metrics, Route};
+use tokio::sync::watch;
+
+use self::account::sign_in_methods;
+use self::admin::{audit_log, bearer, input, operator};
+use self::login::{forgot, guesses, link, second_factor, session, sign_in_pages, upstream};
+use self::middleware::routing::Routes;
+use self::middleware::{cors, error, limit, origin, well_known};
+use self::oauth::{device, keycloak, password_login, public, register, signing_queue};
+use self::ops::{ca_certificate, setup};
+use self::pages::{branding, mails, problem};
+use self::peer::{gossip, join, kerberos, pod, query, secret, uploads};
+use crate::settings::LiveSettings;
+use crate::setup::branding::Branding;
+
+pub use admin::import_batches::{report_shared_emails, split_import};
+pub use console::users_csv;
+pub use error::ApiError;
+pub use operator::STILL_STARTING;
+pub use setup::SetupResponder;
+
+/// A request waits this long for the replica, beyond the time that its write concern allows.
+const ASK_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The state shared by all handlers.
+struct App {
+    handle: Handle,
+    crypto: Crypto,
+    /// The gossip key, which also signs the answer to a node that joins.
+    signer: Arc<dyn SigningKey>,
+    clock: Arc<dyn Clock>,
+    meters: Arc<Metrics>,
+    storage: Arc<dyn Storage>,
+    blocking_pool: Arc<dyn BlockingPool>,
+    kerberos: Option<Arc<dyn Kerberos>>,
+    negotiator: login::kerberos::Negotiator,
+    pods: Option<Arc<dyn PodVerifier>>,
+    kem_info: limit::Limiter<IpAddr>,
+    registrations: limit::Limiter<IpAddr>,
+    joining: limit::Limiter<IpAddr>,
+    guesses: Arc<guesses::GuessLimits>,
+    secret_checks: oauth::imported_secrets::SecretChecks,
+    rechecks: login::recheck::Rechecks,
+    mailer: Mailer,
+    reset_mail_limits: forgot::ResetMailLimits,
+    invitation_attempts: login::invitation::InvitationAttempts,
+    /// Limits the links that help desk members have mailed to one user.
+    mailed_links: limit::Limiter<String>,
+    /// Limits the confirmation links that one user requests for new email addresses.
+    email_confirmations: limit::Limiter<String>,
+    /// Limits the security notifications to one user.
+    notifications: limit::Limiter<String>,
+    /// Limits one user's changes to their own account.
+    account_changes: limit::Limiter<String>,
+    name_alarms: ops::names::NameAlarms,
+    audit_backlogs: peer::audit_repair::Backlogs,
+    handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
+    callers: Arc<TrustedProxies>,
+    devices: device::DeviceLimits,
+    checks: apps::forward_auth::Checks,
+    proofs: operator::OperatorReplayCache,
+    /// Limits the rejected API tokens of one address.
+    token_failures: limit::Limiter<IpAddr>,
+    refusals: audit_log::RefusalLimits,
+    uploads: uploads::Uploads,
+    signing_queue: signing_queue::SigningQueue,
+    counts: ops::CountCache,
+    /// The replica links, whose settings decide whether peers have to prove a secret.
+    links: Option<Arc<Links>>,
+    /// The branding of this node's own configuration. [`App::branding`] has the name, logo and colour that apply.
+    branding: Branding,
+    /// The cluster-wide settings, as they apply on this node.
+    settings: Arc<LiveSettings>,
+    /// The TLS configuration, with the certificate that callers see; `None` without TLS.
+    tls: Option<Arc<ArcSwap<ServerTls>>>,
+    /// Asks the other members questions.
+    members: Arc<PeerQueryClient>,
+    /// The file or variable from which this node read its issuer.
+    issuer_place: IssuerLocation,
+    /// Signs certificates for other members, if the CA key is stored next to this node's certificate.
+    ca_files: Option<CertificateFiles>,
+    /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
+    over_tls: bool,
+    /// The origin of the issuer, which is that of all our pages.
+    origin: String,
+    /// The live view of the cluster in the console.
+    monitor: console::ClusterMonitor,
+    /// The index for the search for people in the console.
+    user_index: console::UserSearchIndex,
+    /// The index of who uses an app.
+    uses: console::AppUsageIndex,
+    /// Limits the log lines about forms that other sites sent.
+    foreign_forms: limit::Limiter<()>,
+}
+
+/// The parts of the HTTP interface that the node sets up, beside its ports.
+pub struct HttpOptions {
+    /// Counters and histograms.
+    pub meters: Arc<Metrics>,
+    /// The branding of the pages.
+    pub branding: Branding,
+    /// The cluster-wide settings.
+    pub settings: Arc<LiveSettings>,
+    /// The balancers and proxies that report the addresses of callers.
+    pub callers: Arc<TrustedProxies>,
+    /// The TLS configuration; `None` without TLS.
+    pub tls: Option<Arc<ArcSwap<ServerTls>>>,
+    /// The files of this node's certificate and of the cluster CA.
+    pub office: Option<CertificateFiles>,
+    /// Where its issuer is set.
+    pub issuer_place: IssuerLocation,
+    /// Turns true when the node stops. Event streams end then.
+    pub stop: watch::Receiver<bool>,
+}
+
+/// Answers requests: measures them, catches panics, and calls the router. Cheap to clone.
+#[derive(Clone)]
+pub struct Responder {
+    app: Arc<App>,
+    router: Router,
+    /// Whether forward auth checks are answered, which bypass the router.
+    serves_checks: bool,
+}
+
+impl Responder {
+    /// The HTTP interface of a node.
+    pub fn new(
+        handle: Handle,
+        ports: Ports,
+        signer: Arc<dyn SigningKey>,
+        links: Option<Arc<Links>>,
+        members: Arc<PeerQueryClient>,
+        front: HttpOptions,
+    ) -> Responder {
+        let HttpOptions { meters, branding, settings, callers, tls, office, issuer_place, stop } = front;
+        let config = handle.view().config.clone();
+        let key = limit::LimitKey(*ports.crypto.bytes());
+        let app = Arc::new(App {
+            crypto: ports.crypto,
+            signer,
+            clock: ports.clock,
+            rechecks: login::recheck::Rechecks::new(),
+            mailer: Mailer::new(ports.mail, meters.clone()),
+            reset_mail_limits: forgot::ResetMailLimits::new(key),
+            invitation_attempts: login::invitation::InvitationAttempts::new(key),
+            mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
+            email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
+            notifications: limit::Limiter::new(account::notifications::BURST, key),
+            account_changes: limit::Limiter::new(account::rate_limit::BURST, key),
+            name_alarms: Default::default(),
+            audit_backlogs: Default::default(),
+            handover: Default::default(),
+            meters,
+            storage: ports.storage,
+            blocking_pool: ports.blocking_pool,
+            kerberos: ports.kerberos,
+            negotiator: login::kerberos::Negotiator::new(ports.acceptor, key),
+            pods: ports.pods,
+            kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
+            registrations: limit::Limiter::new(register::BURST, key),
+            joining: limit::Limiter::new(join::BURST, key),
+            guesses: Arc::new(guesses::GuessLimits::new(key)),
+            secret_checks: oauth::imported_secrets::SecretChecks::new(key),
+            callers,
+            devices: device::DeviceLimits::new(key),
+            checks: apps::forward_auth::Checks::new(key),
+            proofs: operator::OperatorReplayCache::default(),
+            token_failures: limit::Limiter::new(bearer::FAILURES, key),
+            refusals: audit_log::RefusalLimits::new(key),
+            uploads: uploads::Uploads::default(),
+            signing_queue: signing_queue::SigningQueue::for_available_cores(),
+            counts: ops::CountCache::default(),
+            links,
+            branding,
+            settings,
+            tls,
+            members,
+            issuer_place,
+            ca_files: office,
+            over_tls: config.address.starts_with("https://"),
+            origin: origin_of(&config.issuer),
+            monitor: console::ClusterMonitor::new(stop),
+            user_index: console::UserSearchIndex::default(),
+            uses: console::AppUsageIndex::default(),
+            foreign_forms: limit::Limiter::new(origin::LOG_BURST, key),
+            handle,
+        });
+        Responder { router: build_router(routes(Some(&app)), &app), app, serves_checks: true }
+    }
+
+    /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
+    pub fn for_health_checks(&self) -> Responder {
+        Responder { app: self.app.clone(), router: build_router(ops::routes(), &self.app), serves_checks: false }
+    }
+}
+
+impl server::Respond for Responder {
+    fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> BoxFuture<Response<Body>> {
+        let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
+        Box::pin(task::for_client(client, async move {
+            well_known::normalize_path(&self.app, &mut request);
+            let is_open_realm = keycloak::rewrite(&self.app, &mut request);
+            let realm_cors = is_open_realm.then(|| cors::CredentialedCors::of(&request));
+            let route = Route::of(request.uri().path());
+            let is_open = is_open_realm || cors::is_open(request.uri().path());
+            let began = self.app.clock.micros();
+            let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
+            let reader = (!is_check && error::accepts_html(request.headers()))
+                .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
+            let mut response = match names_one_host(&request) {
+                true if is_check => catch_panic(apps::forward_auth::check(&self.app, request.into_parts().0)).await,
+                true => catch_panic(server::route(self.router.clone(), request)).await,
+                false => {
+                    ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
+                }
+            };
+            if let Some(content) = response.extensions_mut().remove::<error::ErrorContent>() {
+                origin::log_rejection(&self.app, &content);
+                if let Some(reader) = reader {
+                    response = problem::error_as_page(&response, &content, &reader);
+                }
+            }
+            // Unlike a layer of the router, this also covers the errors that no handler produces.
+            if is_open {
+                cors::allow(response.headers_mut());
+            }
+            if let Some(realm_cors) = realm_cors {
+                realm_cors.allow(response.headers_mut());
+            }
+            response.headers_mut().insert(DATE, date(self.app.now()));
+            let micros = self.app.clock.micros().saturating_sub(began);
+            self.app.meters.request(route, response.status().as_u16(), micros);
+            response
+        }))
+    }
+}
+
+/// The method and the path pattern of every route that a node serves.
+pub fn route_list() -> Vec<(hyper::Method, String)> {
+    routes(None).into_list()
+}
+
+/// Everything that callers reach.
+fn routes(app: Option<&Arc<App>>) -> Routes {
+    Routes::new()
+        .merge(public::routes(app))
+        .merge(keycloak::routes())
+        .merge(register::routes())
+        .merge(session::routes())
+        .merge(sign_in_pages::routes())
+        .merge(forgot::routes())
+        .merge(upstream::routes())
+        .merge(login::kerberos::routes())
+        .merge(branding::routes())
+        .merge(pages::app_logos::routes())
+        .merge(ca_certificate::routes())
+        .merge(second_factor::routes())
+        .merge(account::routes())
+        .merge(link::routes())
+        .merge(login::invitation::routes())
+        .merge(sign_in_methods::routes())
+        .merge(password_login::routes())
+        .merge(device::routes())
+        .merge(apps::routes())
+        .merge(admin::routes().wrap(app, |routes, app| {
+            routes
+                .layer(from_fn(input::inspect))
+                .layer(from_fn_with_state(app.clone(), bearer::admit))
+                .layer(from_fn_with_state(app, operator::admit))
+        }))
+        .merge(gossip::routes())
+        .merge(
+            gossip::frame_routes()
+                .merge(join::routes())
+                .merge(query::routes())
+                .merge(kerberos::routes())
+                .merge(pod::routes())
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::admit))),
+        )
+        .merge(well_known::routes().merge(console::routes()))
+        .merge(ops::routes())
+        .merge(openapi::routes())
+}
+
+/// Builds the router, with fallbacks for unknown paths and methods.
+fn build_router(routes: Routes, app: &Arc<App>) -> Router {
+    routes
+        .into_router()
+        .fallback(|| async { ApiError::new(404, "not_found", "no resource exists at this path") })
+        .method_not_allowed_fallback(|| async {
+            ApiError::new(405, "method_not_allowed", "this method is not allowed for this path: see the Allow header")
+        })
+        .with_state(app.clone())
+}
+
+/// RFC 9110, section 6.6.1: when an answer was made, by the node's own clock.
+fn date(now: Wall) -> HeaderValue {
+    let date = httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(now.0));
+    HeaderValue::try_from(date.to_string()).expect("a date is text")
+}
+
+/// RFC 9112, section 3.2: a request of HTTP/1.1 has one Host header, and no request has two.
+fn names_one_host(request: &Request<Incoming>) -> bool {
+    match request.headers().get_all(HOST).iter().count() {
+        0 => request.version() < Version::HTTP_11,
+        hosts => hosts == 1,
+    }
+}
+
+/// A panic while one request is answered is an error for its caller, and for nobody else.
+async fn catch_panic(answer: impl Future<Output = Response<Body>>) -> Response<Body> {
+    let mut answer = std::pin::pin!(answer);
+    std::future::poll_fn(move |context| {
+        match std::panic::catch_unwind(AssertUnwindSafe(|| answer.as_mut().poll(context))) {
+            Ok(poll) => poll,
+            Err(_) => {
+                tracing::error!("a request handler panicked");
+                let answer = ApiError::new(500, "internal", "internal error: see this node's log for details");
+                Poll::Ready(answer.into_response())
+            }
+        }
+    })
+    .await
+}
+
+impl App {
+    fn now(&self) -> Wall {
+        self.clock.now().wall
+    }
+
+    /// The branding that applies now.
+    fn branding(&self) -> Arc<Branding> {
+        self.settings.branding()
+    }
+
+    /// The number of nodes. Each counts guesses by itself, so the time after which one more is allowed is multiplied by it.
+    fn nodes(&self) -> u64 {
+        self.handle.view().nodes.len().max(1) as u64
+    }
+
+    /// Asks a question: of the published view, if that is enough; else of the replica.
+    async fn ask<Q: Question>(
+        &self,
+        actor: Actor,
+        question: Q,
+        concern: Option<WriteConcern>,
+    ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        if concern.is_none() {
+            let view = self.handle.view();
+            if let Some(answer) = request::try_from_view(&question, &view, self.clock.now(), &self.crypto) {
+                return Ok((answer, Receipt { peers: view.pinned.len(), concern_met: true, ..Receipt::default() }));
+            }
+        }
+        self.ask_replica(actor, question, concern).await
+    }
+
+    /// Asks a question that changes nothing in most cases. A refusal leaves a line in the audit trail.
+    async fn ask_audited<Q, T, E>(&self, actor: Actor, question: Q) -> Result<Result<T, E>, Unavailable>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: std::fmt::Display,
+    {
+        self.ask_audited_as(actor, question, |_, subject| subject.to_owned()).await
+    }
+
+    /// Like [`App::ask_audited`]. `redact` converts the question's subject into the form that the audit trail records.
+    async fn ask_audited_as<Q, T, E>(
+        &self,
+        actor: Actor,
+        question: Q,
+        redact: fn(&View, &str) -> String,
+    ) -> Result<Result<T, E>, Unavailable>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: std::fmt::Display,
+    {
+        let answer = request::try_from_view(&question, &self.handle.view(), self.clock.now(), &self.crypto);
+        let (answer, subject) = match answer {
+            Some(Ok(answer)) => return Ok(Ok(answer)),
+            Some(refusal) => (refusal, question.subject()),
+            None => {
+                let subject = question.subject();
+                (self.ask_replica(actor.clone(), question, None).await?.0, subject)
+            }
+        };
+        if let Err(error) = &answer
+            && Q::is_worth_a_line(&answer)
+        {
+            self.note_refusal(&actor, Q::NAME, redact(&self.handle.view(), &subject), &error.to_string());
+        }
+        Ok(answer)
+    }
+
+    async fn ask_replica<Q: Question>(
+        &self,
+        actor: Actor,
+        question: Q,
+        concern: Option<WriteConcern>,
+    ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern, false).await?;
+        Ok((request::downcast_answer::<Q>(answer), receipt))
+    }
+
+    /// The part of [`App::ask_replica`] that is compiled once for all questions.
+    async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+        is_routine: bool,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
+        let timeout = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
+        let probe = revocation_probe::RevocationProbe::default();
+        // An anonymous actor already contains its address.
+        let client = task::client_address().filter(|_| actor.address().is_none());
+        let question = revocation_probe::wrap(question, concern.map(|_| probe.clone()), client, is_routine);
+        let answer = tokio::time::timeout(timeout, self.handle.ask_any(actor, question, concern)).await;
+        let (answer, receipt) =
+            answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;
+        Ok((answer, Receipt { is_revocation: probe.is_revocation(), ..receipt }))
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{HttpOptions as Front, STILL_STARTING as JUST_BEGUN};

@@ -1,0 +1,260 @@
+//! The device authorization grant (RFC 8628): the device authorization endpoint, and the pages on which a user enters
+//! a user code and approves the device. The core decides the outcome; this module adds rate limits.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::response::Response;
+use hyper::HeaderMap;
+use sha2::{Digest, Sha256};
+use symbolon_core::login::Session;
+use symbolon_core::oauth::{
+    AnswerDevice, AuthorizeDevice, ClientRequest, DeviceFault, FindDevice, Form, MAX_FORM_BYTES, OAuthError,
+    POLL_INTERVAL_S, WaitingDevice,
+};
+use symbolon_core::request::Actor;
+use symbolon_server_base::callers::network;
+
+use super::public;
+use crate::http::login::consent::{describe_scope, scope_order};
+use crate::http::login::session::{SameOrigin, open};
+use crate::http::login::shown_user;
+use crate::http::login::sign_in_pages::{initial_of, sign_in_for};
+use crate::http::middleware::cors::preflight;
+use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::read;
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::problem::unavailable_page;
+use crate::http::pages::response::{after_form, reject_form, render};
+use crate::http::pages::{PageContext, Site};
+use crate::http::{ApiError, App};
+use crate::i18n::{SafeHtml, Texts};
+
+const PAGE: &str = "/ui/device";
+/// The burst size and refill interval for device authorization requests from one address: ten a minute.
+const REQUEST_BURST: u64 = 10;
+const REQUEST_REFILL_MS: u64 = 6_000;
+/// Polls of one device in one burst. The second one is for devices that poll a little early.
+const POLL_BURST: u64 = 2;
+/// The burst sizes for incorrect user codes, per user and per address.
+const GUESS_BURST: u64 = 10;
+const GUESS_FROM_ADDRESS_BURST: u64 = 50;
+/// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
+const GUESS_REFILL_MS: u64 = 60_000;
+const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/device_authorization", post(authorize_device).options(preflight))
+        .route(PAGE, get(ask_for_code))
+        .route("/ui/device/confirm", post(confirm))
+}
+
+/// Rate limits for authorization requests, polls and user code guesses.
+pub(in crate::http) struct DeviceLimits {
+    requests: Limiter<IpAddr>,
+    polls: Limiter<[u8; 32]>,
+    guesses: Limiter<String>,
+    guesses_from_address: Limiter<IpAddr>,
+}
+
+impl DeviceLimits {
+    pub(in crate::http) fn new(key: LimitKey) -> DeviceLimits {
+        DeviceLimits {
+            requests: Limiter::new(REQUEST_BURST, key),
+            polls: Limiter::new(POLL_BURST, key),
+            guesses: Limiter::new(GUESS_BURST, key),
+            guesses_from_address: Limiter::new(GUESS_FROM_ADDRESS_BURST, key),
+        }
+    }
+}
+
+/// The hash of the device code, under which the polls of a device are counted.
+pub(in crate::http) fn poll_key(request: &ClientRequest) -> Option<[u8; 32]> {
+    request.form.get("device_code").map(|code| Sha256::digest(code).into())
+}
+
+#[derive(Template)]
+#[template(path = "device.html")]
+struct CodePage<'a> {
+    site: Site,
+    person: String,
+    typed: &'a str,
+    problem: Option<SafeHtml<'a>>,
+}
+
+#[derive(Template)]
+#[template(path = "device-confirm.html")]
+struct DeviceConfirmPage<'a> {
+    site: Site,
+    person: String,
+    letter: String,
+    /// The user's username.
+    user: &'a str,
+    device: &'a WaitingDevice,
+    /// The scopes that the device asks for, each as a title and a detail.
+    wishes: Vec<(SafeHtml<'a>, SafeHtml<'a>)>,
+    age: SafeHtml<'a>,
+}
+
+#[derive(Template)]
+#[template(path = "device-done.html")]
+struct DonePage<'a> {
+    site: Site,
+    person: String,
+    letter: String,
+    app: &'a str,
+    allowed: bool,
+}
+
+async fn authorize_device(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let address = peer.0.ip();
+    // Behind a proxy that the configuration does not name, all devices seem to have one address.
+    let is_allowed = || app.devices.requests.allows(network(address), REQUEST_REFILL_MS, app.clock.now().tick);
+    if app.callers.are_known() && !is_allowed() {
+        let message = "too many device authorization requests from this IP address: try again in a few seconds";
+        return public::fail(&app, OAuthError { status: 429, ..OAuthError::temporarily_unavailable(message) });
+    }
+    let question = |presentation| AuthorizeDevice { presentation, address: address.to_canonical().to_string() };
+    match public::handle_request(&app, peer, request, question).await {
+        Ok(reply) => public::render(&reply),
+        Err(error) => public::fail(&app, error),
+    }
+}
+
+/// Shows the form for entering a user code.
+async fn ask_for_code(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
+    match open(&app, &headers, peer.ip().to_string()).await {
+        Ok(session) => code_page(&app, &session, "", None),
+        Err(error) => signed_out(&app, &error),
+    }
+}
+
+/// Shows the device that a user code belongs to, and accepts the user's decision.
+async fn confirm(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let session = match open(&app, &headers, peer.ip().to_string()).await {
+        Ok(session) => session,
+        Err(none) => return Ok(signed_out(&app, &none)),
+    };
+    let form = Form::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?);
+    let form = form.map_err(|error| ApiError::new(400, "invalid", error.description))?;
+    if let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &session.user) {
+        return Ok(refusal);
+    }
+    let typed = form.get("user_code").unwrap_or_default();
+    let device = match find(&app, &session, peer.ip(), typed).await {
+        Ok(Ok(device)) => device,
+        Ok(Err(fault)) => return Ok(code_page(&app, &session, typed, Some(error_text(&app.text, fault)))),
+        Err(error) if error.status == 429 => {
+            return Ok(code_page(&app, &session, typed, Some(app.text.device.too_many())));
+        }
+        Err(error) => return Ok(unavailable_page(&app, &error.message)),
+    };
+    let (site, person, letter) = (app.site(), initial_of(&session.user), initial_of(&device.app));
+    let allows = match form.get("answer") {
+        Some(answer) => answer == "allow",
+        None => {
+            let age_s = app.now().seconds().saturating_sub(device.asked.seconds());
+            let age = age_text(&app.text, usize::try_from(age_s).unwrap_or(usize::MAX));
+            let mut scopes: Vec<_> = device.scopes.iter().collect();
+            scopes.sort_by_key(|(name, _)| scope_order(name));
+            let words = |(name, description): &(String, String)| describe_scope(&app.text, name, description);
+            let wishes = scopes.into_iter().map(words).collect();
+            let user = &*session.user;
+            return Ok(after_form(&DeviceConfirmPage { site, person, letter, user, device: &device, wishes, age }));
+        }
+    };
+    let client = form.get("client").unwrap_or_default().to_owned();
+    let (actor, typed) = (Actor::User(session.user.clone()), typed.to_owned());
+    let question = AnswerDevice { typed: typed.clone(), client, session: session.clone(), allows };
+    match app.ask(actor, question, None).await {
+        Ok((Ok(()), _)) => Ok(after_form(&DonePage { site, person, letter, app: &device.app, allowed: allows })),
+        Ok((Err(fault), _)) => Ok(code_page(&app, &session, &typed, Some(error_text(&app.text, fault)))),
+        Err(unavailable) => Ok(unavailable_page(&app, &unavailable.to_string())),
+    }
+}
+
+/// Looks up a device by user code, subject to rate limits (RFC 8628, section 5.1). Each attempt is charged in advance
+/// and refunded if the code is correct.
+async fn find(
+    app: &App,
+    session: &Session,
+    address: IpAddr,
+    typed: &str,
+) -> Result<Result<WaitingDevice, DeviceFault>, ApiError> {
+    let (now, nodes) = (app.clock.now().tick, app.handle.view().nodes.len().max(1) as u64);
+    // Behind a proxy that the configuration does not name, all users seem to have one address.
+    let (user, network) = (session.user.clone(), app.callers.are_known().then(|| network(address)));
+    let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
+    let DeviceLimits { guesses, guesses_from_address, .. } = &app.devices;
+    let too_many =
+        || Err(ApiError::new(429, "too_many_guesses", "too many incorrect codes: try again in a few minutes"));
+    // The user is charged first, so that one user cannot use up the tokens of a shared address.
+    if !guesses.allows(user.clone(), refill_ms, now) {
+        return too_many();
+    }
+    if network.is_some_and(|network| !guesses_from_address.allows(network, address_refill_ms, now)) {
+        guesses.refund(&user, refill_ms);
+        return too_many();
+    }
+    let question = FindDevice { typed: typed.to_owned() };
+    let (found, _) = app.ask(Actor::User(user.clone()), question, None).await?;
+    if found.is_ok() {
+        guesses.refund(&user, refill_ms);
+        if let Some(network) = &network {
+            guesses_from_address.refund(network, address_refill_ms);
+        }
+    }
+    Ok(found)
+}
+
+fn code_page(app: &PageContext, session: &Session, typed: &str, problem: Option<SafeHtml<'_>>) -> Response {
+    let page = CodePage { site: app.site(), person: initial_of(&session.user), typed, problem };
+    if page.problem.is_some() { reject_form(&page) } else { render(&page) }
+}
+
+/// Redirects a user without a session to sign in, and then back here.
+fn signed_out(app: &PageContext, error: &ApiError) -> Response {
+    if error.status == 401 { sign_in_for(app, PAGE) } else { unavailable_page(app, &error.message) }
+}
+
+fn error_text(text: &Texts, fault: DeviceFault) -> SafeHtml<'_> {
+    match fault {
+        DeviceFault::Unknown => text.device.unknown(),
+        DeviceFault::Answered => text.device.answered(),
+        DeviceFault::Barred => text.device.barred(),
+        DeviceFault::TooLong => text.device.too_long(),
+    }
+}
+
+fn age_text(text: &Texts, seconds: usize) -> SafeHtml<'_> {
+    match seconds {
+        0..5 => text.device.now(),
+        5..120 => text.device.seconds_ago(seconds),
+        _ => text.device.minutes_ago(seconds / 60),
+    }
+}
+
+impl DeviceLimits {
+    /// Turns `authorization_pending` into `slow_down` if the device polls too often (RFC 8628, section 3.5).
+    pub(in crate::http) fn throttle_poll(
+        &self,
+        app: &App,
+        polled: Option<[u8; 32]>,
+        error: OAuthError,
+    ) -> OAuthError {
+        let is_early = |code| !self.polls.allows(code, POLL_INTERVAL_S * 1000, app.clock.now().tick);
+        match polled {
+            Some(code) if error.is_pending() && is_early(code) => OAuthError::slow_down(),
+            Some(_) | None => error,
+        }
+    }
+}

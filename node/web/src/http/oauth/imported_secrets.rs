@@ -1,0 +1,55 @@
+//! Limits the checks of imported client secrets. Each is as slow as a password check, and any caller can request one
+//! until the app has authenticated once.
+
+use std::net::IpAddr;
+
+use symbolon_core::oauth::{ClientRequest, UpgradeSecret};
+use symbolon_core::request::{Actor, Question, Unavailable};
+use symbolon_server_base::callers::network;
+use tokio::sync::Semaphore;
+
+use crate::http::App;
+use crate::http::middleware::limit::{LimitKey, Limiter};
+
+/// The requests that may wait for a check. Only one is checked at a time.
+const MAX_WAITING: usize = 32;
+/// The attempts for one app from one network in a burst, and the time until one more is allowed.
+const ATTEMPTS: u64 = 5;
+const ATTEMPT_REFILL_MS: u64 = 10_000;
+
+/// The limits on this node's checks.
+pub(in crate::http) struct SecretChecks {
+    waiting: Semaphore,
+    running: Semaphore,
+    attempts: Limiter<(String, IpAddr)>,
+}
+
+impl SecretChecks {
+    pub(in crate::http) fn new(key: LimitKey) -> SecretChecks {
+        let (waiting, running) = (Semaphore::new(MAX_WAITING), Semaphore::new(1));
+        SecretChecks { waiting, running, attempts: Limiter::new(ATTEMPTS, key) }
+    }
+}
+
+/// Upgrades the client's foreign hash if the request has the matching secret, so that client authentication accepts it.
+pub(super) async fn upgrade(app: &App, request: &ClientRequest, address: IpAddr) -> Result<(), Unavailable> {
+    let needed = || UpgradeSecret::needed_for(request, &app.handle.view(), app.now());
+    if needed().is_empty() {
+        return Ok(());
+    }
+    let limits = &app.secret_checks;
+    let _waiting = limits.waiting.try_acquire().map_err(|_| Unavailable::Busy)?;
+    let _running = limits.running.acquire().await.map_err(|_| Unavailable::Busy)?;
+    // An earlier request may have upgraded the hash meanwhile.
+    let checks = needed();
+    let Some(id) = checks.first().map(Question::subject) else { return Ok(()) };
+    if !limits.attempts.allows((id, network(address)), ATTEMPT_REFILL_MS, app.clock.now().tick) {
+        return Err(Unavailable::Busy);
+    }
+    for check in checks {
+        if app.ask(Actor::Anonymous(address.to_string()), check, None).await?.0 {
+            break;
+        }
+    }
+    Ok(())
+}

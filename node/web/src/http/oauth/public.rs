@@ -1,0 +1,309 @@
+//! The token, introspection, revocation, userinfo, JWKS and discovery endpoints, which clients and resource servers
+//! call.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::header::{ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
+use hyper::http::Extensions;
+use hyper::{Method, StatusCode};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use symbolon_core::login::audit_client_id;
+use symbolon_core::oauth::{
+    self, BearerError, ClientCertificate, ClientRequest, DpopError, DpopProof, Form, Introspect, IntrospectSigned,
+    IssueToken, MAX_FORM_BYTES, OAuthError, PushRequest, Revoke, UnsignedJwt, UserInfo, UserInfoReply,
+};
+use symbolon_core::request::{Actor, Question};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_server_base::telemetry;
+
+use super::device;
+use crate::http::App;
+use crate::http::middleware::cors::preflight;
+use crate::http::middleware::error::{OAuthFailure, no_store};
+use crate::http::middleware::read::{self, Params};
+use crate::http::middleware::routing::{Routes, get, post};
+
+const DPOP: &str = "dpop";
+/// The content type of a signed introspection response (RFC 9701).
+const SIGNED_INTROSPECTION: &str = "application/token-introspection+jwt";
+const FORM: &str = "application/x-www-form-urlencoded";
+
+pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
+    Routes::new()
+        .route("/token", post(issue).options(preflight))
+        .route("/revoke", post(revoke).options(preflight))
+        .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
+        .route("/jwks", get(jwks).options(preflight))
+        .route("/.well-known/jwks.json", get(jwks).options(preflight))
+        .route("/api/pkeys", get(pkeys).options(preflight))
+        .route("/.well-known/openid-configuration", get(discovery).options(preflight))
+        .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
+        .route("/par", post(push).options(preflight))
+        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, with_nonce)))
+        .route("/introspect", post(introspect))
+}
+
+/// If the request has a DPoP proof, adds a nonce for the next proof to the response (RFC 9449, section 8.2).
+async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let has_proof = request.headers().contains_key(DPOP);
+    let mut response = next.run(request).await;
+    let nonce = has_proof.then(|| oauth::fresh_nonce(&app.handle.view(), app.clock.now(), &app.crypto)).flatten();
+    if let Some(nonce) = nonce.and_then(|nonce| HeaderValue::try_from(nonce).ok()) {
+        response.headers_mut().insert("dpop-nonce", nonce);
+    }
+    response
+}
+
+async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let (mut polled, mut grant) = (None, None);
+    let question = |presented: ClientRequest| {
+        polled = device::poll_key(&presented);
+        grant = presented.form.get("grant_type").map(str::to_owned);
+        IssueToken(presented)
+    };
+    match handle_request(&app, peer, request, question).await {
+        Ok(issued) => {
+            app.meters.token(grant.as_deref(), telemetry::OK);
+            if let Some(client) = issued.lacks_groups() {
+                app.warn_groups_omitted(client);
+            }
+            render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
+        }
+        Err(error) => {
+            let error = app.devices.throttle_poll(&app, polled, error);
+            app.meters.token(grant.as_deref(), error.error);
+            fail(&app, error)
+        }
+    }
+}
+
+/// The pushed authorization request endpoint (RFC 9126).
+async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    match handle_request(&app, peer, request, PushRequest).await {
+        Ok(pushed) => (StatusCode::CREATED, render(&pushed)).into_response(),
+        Err(error) => fail(&app, error),
+    }
+}
+
+async fn introspect(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let accepted = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if accepted.split([',', ';']).any(|kind| kind.trim().eq_ignore_ascii_case(SIGNED_INTROSPECTION)) {
+        return match handle_request(&app, peer, request, |presented| IntrospectSigned(Introspect::new(presented)))
+            .await
+        {
+            Ok(token) => jwt_response(&app, token, SIGNED_INTROSPECTION).await,
+            Err(error) => fail(&app, error),
+        };
+    }
+    match handle_request(&app, peer, request, Introspect::new).await {
+        Ok(introspection) => render(&introspection),
+        Err(error) => fail(&app, error),
+    }
+}
+
+async fn revoke(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    match handle_request(&app, peer, request, Revoke::new).await {
+        Ok(()) => {
+            let mut response = StatusCode::OK.into_response();
+            no_store(response.headers_mut());
+            response
+        }
+        Err(error) => fail(&app, error),
+    }
+}
+
+/// The userinfo endpoint. The app presents its access token in the header or in a form (RFC 6750, section 2).
+async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let (head, body) = request.into_parts();
+    let bearer = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let presented = bearer.and_then(|value| value.split_once(' '));
+    let presented =
+        presented.filter(|(scheme, _)| ["bearer", "dpop"].iter().any(|known| scheme.eq_ignore_ascii_case(known)));
+    let is_bound = presented.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("dpop"));
+    let method = if head.method == Method::POST { "POST" } else { "GET" };
+    let token = match presented {
+        Some((_, token)) => Some(token.to_owned()),
+        None if head.method == Method::POST => {
+            form(&head.headers, body).await.ok().and_then(|form| form.get("access_token").map(str::to_owned))
+        }
+        None => None,
+    };
+    let Some(token) = token else {
+        // A challenge must have at least one parameter (RFC 6750, section 3).
+        let realm = oauth::sanitize_realm(&app.handle.view().config.issuer);
+        return challenge_response(StatusCode::UNAUTHORIZED, format!("Bearer realm=\"{realm}\""));
+    };
+    let question = match (is_bound, dpop_proof(&head.headers)) {
+        (true, Ok(proof)) => UserInfo::by_dpop(token, method, proof),
+        (true, Err(_)) => UserInfo::by_dpop(token, method, None),
+        (false, _) => UserInfo::new(token),
+    };
+    let question = question.with_certificate(certificate(&head.extensions));
+    match app.ask(Actor::Anonymous(peer.0.ip().to_string()), question, None).await {
+        Ok((Ok(UserInfoReply::Plain(claims)), _)) => render(&claims),
+        Ok((Ok(UserInfoReply::Signed(token)), _)) => jwt_response(&app, token, "application/jwt").await,
+        Ok((Err(fault), _)) => {
+            let (status, name) = match fault {
+                BearerError::InvalidToken | BearerError::Unproven => (StatusCode::UNAUTHORIZED, "invalid_token"),
+                BearerError::InsufficientScope => (StatusCode::FORBIDDEN, "insufficient_scope"),
+                BearerError::BadProof(bad) => {
+                    let OAuthError { error, description, .. } = bad.into();
+                    let challenge = format!("DPoP error=\"{error}\", error_description=\"{description}\"");
+                    return challenge_response(StatusCode::UNAUTHORIZED, challenge);
+                }
+                BearerError::NotYet => return fail(&app, OAuthError::temporarily_unavailable(&fault.to_string())),
+            };
+            // The challenge has the scheme that the app used (RFC 9449, section 7.1).
+            let scheme = if is_bound { "DPoP" } else { "Bearer" };
+            challenge_response(status, format!("{scheme} error=\"{name}\", error_description=\"{fault}\""))
+        }
+        Err(unavailable) => fail(&app, OAuthError::temporarily_unavailable(&unavailable.to_string())),
+    }
+}
+
+async fn jwt_response(app: &App, token: UnsignedJwt, content_type: &'static str) -> Response {
+    let token = app.signing_queue.sign(token.is_slow(), || token.sign()).await;
+    let mut response = ([(CONTENT_TYPE, content_type)], token).into_response();
+    no_store(response.headers_mut());
+    response
+}
+
+fn challenge_response(status: StatusCode, challenge: String) -> Response {
+    let mut response = status.into_response();
+    no_store(response.headers_mut());
+    if let Ok(challenge) = HeaderValue::try_from(challenge) {
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+    }
+    response
+}
+
+async fn jwks(State(app): State<Arc<App>>) -> Response {
+    key_set(&app, "application/jwk-set+json", oauth::jwks)
+}
+
+/// The query of `/api/pkeys`: `?local=true` omits the keys of other nodes.
+#[derive(Deserialize)]
+struct KeySelection {
+    #[serde(default)]
+    local: bool,
+}
+
+/// The keys of `/jwks`, with the time after which they should be fetched again.
+async fn pkeys(State(app): State<Arc<App>>, Params(KeySelection { local }): Params<KeySelection>) -> Response {
+    key_set(&app, "application/json", |view, now| oauth::pkeys(view, now, local))
+}
+
+fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall) -> Value) -> Response {
+    let view = app.handle.view();
+    // Clients cache the key set, so an incomplete one would make them reject valid tokens.
+    if !oauth::jwks_is_complete(&view) {
+        return fail(app, OAuthError::temporarily_unavailable("this node does not have all of its signing keys yet"));
+    }
+    cacheable(keys(&view, app.now()).to_string(), &view, content_type)
+}
+
+async fn discovery(State(app): State<Arc<App>>) -> Response {
+    let view = app.handle.view();
+    let mut metadata = oauth::current_discovery(&view);
+    metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
+    cacheable(metadata.to_string(), &view, "application/json")
+}
+
+/// Parses the credentials, form and proofs of a client's request, builds a `Question` from them, and submits it.
+pub(in crate::http) async fn handle_request<Q, T>(
+    app: &App,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    request: Request,
+    question: impl FnOnce(ClientRequest) -> Q,
+) -> Result<T, OAuthError>
+where
+    Q: Question<Answer = Result<T, OAuthError>>,
+{
+    let (head, body) = request.into_parts();
+    let form = form(&head.headers, body).await?;
+    let presentation = ClientRequest::new(authorization(&head.headers)?, form);
+    let presentation = presentation.with_certificate(certificate(&head.extensions));
+    if let Err(unavailable) = super::imported_secrets::upgrade(app, &presentation, peer.ip()).await {
+        return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
+    }
+    let question = question(presentation.with_proof(dpop_proof(&head.headers)?));
+    match app.ask_audited_as(Actor::Anonymous(peer.ip().to_string()), question, audit_client_id).await {
+        Ok(answer) => answer,
+        Err(unavailable) => Err(OAuthError::temporarily_unavailable(&unavailable.to_string())),
+    }
+}
+
+/// The client certificate of the connection, if the caller presented one.
+fn certificate(extensions: &Extensions) -> Option<Arc<ClientCertificate>> {
+    extensions.get().cloned()
+}
+
+/// The DPoP proof of a request (RFC 9449, section 4.3).
+fn dpop_proof(headers: &HeaderMap) -> Result<Option<DpopProof>, OAuthError> {
+    let mut values = headers.get_all(DPOP).iter();
+    let first = values.next().map(|value| value.to_str().unwrap_or_default());
+    match values.next() {
+        None => Ok(first.map(DpopProof::new)),
+        Some(_) => Err(DpopError::Invalid("the request has more than one DPoP header").into()),
+    }
+}
+
+async fn form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
+    if !read::is_type(headers, FORM) {
+        return Err(OAuthError {
+            status: 415,
+            ..OAuthError::invalid_request(
+                "Content-Type must be application/x-www-form-urlencoded (RFC 6749, section 3.2)",
+            )
+        });
+    }
+    let bytes = read::body(body, MAX_FORM_BYTES).await.map_err(|error| {
+        let (status, message) = error.status_and_sentence();
+        OAuthError { status, ..OAuthError::invalid_request(message) }
+    })?;
+    Form::parse(&bytes)
+}
+
+fn authorization(headers: &HeaderMap) -> Result<Option<&str>, OAuthError> {
+    let mut values = headers.get_all(AUTHORIZATION).iter();
+    let first = values.next();
+    if values.next().is_some() {
+        return Err(OAuthError::invalid_request("the request has more than one Authorization header"));
+    }
+    first
+        .map(|value| value.to_str())
+        .transpose()
+        .map_err(|_| OAuthError::invalid_client("the Authorization header contains invalid characters"))
+}
+
+pub(in crate::http) fn render(reply: &impl Serialize) -> Response {
+    let body = serde_json::to_vec(reply).expect("replies are made of text and numbers");
+    let mut response = Response::new(Body::from(body));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    no_store(response.headers_mut());
+    response
+}
+
+pub(in crate::http) fn fail(app: &App, error: OAuthError) -> Response {
+    let realm = app.handle.view().config.issuer.clone();
+    OAuthFailure { error, realm }.into_response()
+}
+
+pub(super) fn cacheable(body: impl Into<Body>, view: &View, content_type: &'static str) -> Response {
+    let mut response = Response::new(body.into());
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    let age = oauth::jwks_max_age(view).as_secs();
+    if let Ok(value) = HeaderValue::try_from(format!("public, max-age={age}")) {
+        headers.insert(CACHE_CONTROL, value);
+    }
+    response
+}

@@ -1,0 +1,206 @@
+//! Renders the OpenAPI document as an HTML page. The document is the only input, so the two cannot disagree.
+
+use askama::Template;
+use axum::response::Response;
+use serde_json::{Map, Value};
+
+use super::super::pages::{PageContext, Site};
+use super::document;
+use crate::http::pages::response::render;
+
+#[derive(Template)]
+#[template(path = "api.html")]
+struct ApiPage {
+    site: Site,
+    sections: Vec<Section>,
+    /// The schemas that operations refer to by name.
+    schemas: Vec<(String, SchemaDoc)>,
+}
+
+/// The section of the page with the operations for one kind of caller.
+struct Section {
+    name: String,
+    about: String,
+    operations: Vec<OperationDoc>,
+}
+
+struct OperationDoc {
+    method: String,
+    path: String,
+    about: String,
+    who: String,
+    parameters: Vec<FieldDoc>,
+    /// The content types of the request body, each with its schema.
+    takes: Vec<(String, SchemaDoc)>,
+    answers: Vec<ResponseDoc>,
+    curl: String,
+}
+
+struct ResponseDoc {
+    status: String,
+    about: String,
+    content: Vec<(String, SchemaDoc)>,
+}
+
+/// A schema as the page shows it: references to named schemas, and inline fields.
+#[derive(Default)]
+struct SchemaDoc {
+    names: Vec<String>,
+    fields: Vec<FieldDoc>,
+}
+
+struct FieldDoc {
+    name: String,
+    kind: String,
+    about: String,
+    is_needed: bool,
+}
+
+pub(super) async fn show(app: PageContext) -> Response {
+    let document = document(&app);
+    let sections = document["tags"].as_array().into_iter().flatten();
+    let sections = sections.map(|tag| section(&document, &text(&tag["name"]), text(&tag["description"]))).collect();
+    let schemas = members(&document["components"]["schemas"]);
+    let schemas = schemas.map(|(name, schema)| (name.clone(), schema_doc(schema))).collect();
+    render(&ApiPage { site: app.in_english().site(), sections, schemas })
+}
+
+fn section(document: &Value, name: &str, about: String) -> Section {
+    let all = members(&document["paths"]).flat_map(|(path, methods)| members(methods).map(move |each| (path, each)));
+    let own = all.filter(|(_, (_, operation))| operation["tags"][0] == name);
+    let operations =
+        own.map(|(path, (method, operation))| operation_doc(document, path, method, operation)).collect();
+    Section { name: name.to_owned(), about, operations }
+}
+
+fn operation_doc(document: &Value, path: &str, method: &str, operation: &Value) -> OperationDoc {
+    let parameters = operation["parameters"].as_array().into_iter().flatten();
+    let answers = members(&operation["responses"]).map(|(status, answer)| ResponseDoc {
+        status: status.clone(),
+        about: text(&answer["description"]),
+        content: content(answer),
+    });
+    OperationDoc {
+        method: method.to_uppercase(),
+        path: path.to_owned(),
+        about: text(&operation["summary"]),
+        who: text(&operation["description"]),
+        parameters: parameters
+            .map(|parameter| {
+                let is_needed = parameter["required"] == true;
+                field(&text(&parameter["name"]), &parameter["schema"], text(&parameter["description"]), is_needed)
+            })
+            .collect(),
+        takes: content(&operation["requestBody"]),
+        answers: answers.collect(),
+        curl: curl(document, path, method, operation),
+    }
+}
+
+fn content(value: &Value) -> Vec<(String, SchemaDoc)> {
+    members(&value["content"])
+        .map(|(content_type, content)| (content_type.clone(), schema_doc(&content["schema"])))
+        .collect()
+}
+
+fn schema_doc(schema: &Value) -> SchemaDoc {
+    if let Some(name) = ref_name(schema) {
+        return SchemaDoc { names: vec![name.to_owned()], fields: Vec::new() };
+    }
+    let parts = [&schema["allOf"], &schema["anyOf"]].into_iter().filter_map(Value::as_array).flatten();
+    let mut merged = SchemaDoc::default();
+    for part in parts.map(schema_doc) {
+        merged.names.extend(part.names);
+        merged.fields.extend(part.fields);
+    }
+    let is_needed =
+        |name: &str| schema["required"].as_array().is_some_and(|names| names.iter().any(|value| value == name));
+    let own = members(&schema["properties"]);
+    merged
+        .fields
+        .extend(own.map(|(name, schema)| field(name, schema, text(&schema["description"]), is_needed(name))));
+    merged
+}
+
+fn field(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc {
+    FieldDoc { name: name.to_owned(), kind: describe_type(schema), about, is_needed }
+}
+
+/// Describes the type of a schema in a few words.
+fn describe_type(schema: &Value) -> String {
+    if let Some(name) = ref_name(schema) {
+        return name.to_owned();
+    }
+    let list = |values: &Value| values.as_array().map(|values| values.iter().map(text).collect::<Vec<_>>());
+    if let Some(values) = list(&schema["enum"]) {
+        return values.join(", ");
+    }
+    if let Some(choices) = schema["anyOf"].as_array() {
+        return choices.iter().map(describe_type).collect::<Vec<_>>().join(" or ");
+    }
+    match list(&schema["type"]).unwrap_or_else(|| vec![text(&schema["type"])]) {
+        types if types[0] == "array" => format!("list of {}", describe_type(&schema["items"])),
+        types if types[0] == "object" && schema["properties"].is_object() => {
+            let names: Vec<&str> = members(&schema["properties"]).map(|(name, _)| name.as_str()).collect();
+            format!("object with {}", names.join(", "))
+        }
+        types => types.into_iter().filter(|name| name != "null").collect(),
+    }
+}
+
+fn ref_name(schema: &Value) -> Option<&str> {
+    schema["$ref"].as_str()?.rsplit('/').next()
+}
+
+/// An example `curl` command. Values that the reader has to fill in are shell variables.
+fn curl(document: &Value, path: &str, method: &str, operation: &Value) -> String {
+    let variable = |name: &str| format!("${}", name.to_uppercase());
+    let (mut address, mut line) = (format!("{}{path}", text(&document["servers"][0]["url"])), "curl".to_owned());
+    let mut separator = '?';
+    for parameter in operation["parameters"].as_array().into_iter().flatten().filter(|each| each["required"] == true)
+    {
+        let name = text(&parameter["name"]);
+        if parameter["in"] == "path" {
+            address = address.replace(&format!("{{{name}}}"), &variable(&name));
+        } else {
+            address = format!("{address}{separator}{name}={}", variable(&name));
+            separator = '&';
+        }
+    }
+    let takes = members(&operation["requestBody"]["content"]).next();
+    if !(method == "get" || method == "post" && takes.is_some()) {
+        line += &format!(" -X {}", method.to_uppercase());
+    }
+    line += match members(&operation["security"][0]).next().map(|(name, _)| name.as_str()) {
+        Some("client") => " -u \"$CLIENT_ID:$CLIENT_SECRET\"",
+        Some("token") => " -H \"Authorization: Bearer $TOKEN\"",
+        Some("session") => " -b cookies.txt",
+        _ if path == "/api/auth/login" => " -c cookies.txt",
+        _ => "",
+    };
+    if let Some((content_type, content)) = takes {
+        line += &curl_body_args(content_type, &content["example"]);
+    }
+    let quote = if address.contains('$') { "\"" } else { "" };
+    format!("{line} {quote}{address}{quote}")
+}
+
+fn curl_body_args(content_type: &str, example: &Value) -> String {
+    let quoted = |text: String| format!("'{}'", text.replace('\'', r"'\''"));
+    match example {
+        Value::Object(_) if content_type == "application/json" => format!(" --json {}", quoted(example.to_string())),
+        Value::Object(fields) => {
+            fields.iter().map(|(name, value)| format!(" -d {}", quoted(format!("{name}={}", text(value))))).collect()
+        }
+        other => format!(" -H 'Content-Type: {content_type}' --data-binary {}", text(other)),
+    }
+}
+
+fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flat_map(Map::iter)
+}
+
+/// A description without its Markdown code marks.
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().replace('`', "")
+}

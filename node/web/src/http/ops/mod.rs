@@ -1,0 +1,145 @@
+//! The liveness, readiness and metrics endpoints. Liveness means only that this process responds.
+
+pub(super) mod backups;
+pub(super) mod ca_certificate;
+pub(super) mod conflicts;
+pub(super) mod names;
+pub(super) mod setup;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::header::CONTENT_TYPE;
+use serde_json::json;
+use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_core::gossip::audit_repair;
+use symbolon_core::state::{COLLECTIONS, View};
+use symbolon_core::time::Tick;
+use symbolon_server_base::pki::tls::{AcmeState, CertificateReport};
+use symbolon_server_base::telemetry::InfoGauges;
+
+use super::App;
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, get};
+
+/// Counting walks the whole view, so the result is cached for this long.
+const COUNTS_TTL_MS: u64 = 1000;
+/// The metrics wait this long for the gossip counters of the replica, and leave them out if they take longer.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
+        .route("/readyz", get(ready))
+        .route("/metrics", get(metrics))
+}
+
+async fn ready(State(app): State<Arc<App>>) -> Response {
+    let body = readiness(&app);
+    let status = if body.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, to_json(body)).into_response()
+}
+
+/// Whether this node serves, and if not, why.
+pub(super) fn readiness(app: &App) -> Readiness {
+    let view = app.handle.view();
+    let to_condition =
+        |(name, detail): &(&'static str, String)| Condition { name: (*name).to_owned(), detail: detail.clone() };
+    let untrusted = app.tls.as_ref().and_then(|tls| tls.load().unready_reason(app.now()));
+    let reasons: Vec<Condition> = app.handle.reasons().iter().chain(&untrusted).map(to_condition).collect();
+    let mut tls_alarms = served_certificate(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
+    for (name, detail) in acme(app).map_or_else(Vec::new, |acme| acme.alarms(app.now())) {
+        // Each alarm is one time series, so its name must not appear twice.
+        match tls_alarms.iter_mut().find(|(other, _)| *other == name) {
+            Some((_, first)) => *first = format!("{first}; {detail}"),
+            None => tls_alarms.push((name, detail)),
+        }
+    }
+    let mut alarms: Vec<Condition> =
+        view.readiness.alarms.iter().chain(&tls_alarms).chain(&app.rechecks.alarms()).map(to_condition).collect();
+    alarms.extend(backups::alarm(app).iter().map(to_condition));
+    let can_receive = |peer: &_| app.members.others().contains(peer) && audit_repair::is_supported(&view, *peer);
+    alarms.extend(app.audit_backlogs.alarm(can_receive).iter().map(to_condition));
+    alarms.extend(conflicts::alarm(&view).iter().map(to_condition));
+    alarms.extend(app.name_alarms.current(&view).iter().map(to_condition));
+    alarms.extend(app.negotiator.alarm(&view).iter().map(to_condition));
+    alarms.extend(super::apps::saml::alarms(&view, app.now()).iter().map(to_condition));
+    Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
+}
+
+/// The TLS certificate that this node serves, if it could be checked.
+pub(super) fn served_certificate(app: &App) -> Option<CertificateReport> {
+    app.tls.as_ref()?.load().certificate.clone()
+}
+
+/// The ACME state, if ACME is enabled.
+pub(super) fn acme(app: &App) -> Option<Arc<AcmeState>> {
+    app.tls.as_ref()?.load().acme.clone()
+}
+
+async fn metrics(State(app): State<Arc<App>>) -> Response {
+    // While the store is failing, the replica may not respond. The other metrics must still be served.
+    let stats = tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten();
+    let (view, health) = (app.handle.view(), readiness(&app));
+    let counts = app.counts.of(&view, app.clock.now().tick);
+    app.meters.members(["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)));
+    if let Some(space) = app.storage.room() {
+        app.meters.disk_space(space);
+    }
+    let acme_expiry = acme(&app).and_then(|acme| {
+        let (status, expiry) = (acme.status().clone(), acme.certificate.load_full().map(|own| own.judged.ends()));
+        app.meters.acme(expiry, status.next_order, (status.issued, status.failed));
+        expiry
+    });
+    if let Some(certificate) = served_certificate(&app) {
+        app.meters.certificate_ends(acme_expiry.map_or(certificate.ends(), |expiry| expiry.min(certificate.ends())));
+    }
+    let mut text = app.meters.render(app.handle.load(), &view, health.ready, stats.as_deref());
+    text += &info_metrics(&view, &health);
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
+}
+
+/// Metrics that carry their information in labels: this node, its peers, why it is not ready, and its alarms.
+fn info_metrics(view: &View, health: &Readiness) -> String {
+    let name = |node| view.nodes.get(node).map_or("", |record| &*record.name);
+    let peers: Vec<(String, &str)> = view.pinned.keys().map(|peer| (peer.to_string(), name(peer))).collect();
+    let own = view.identity.node;
+    let (id, version) = (own.to_string(), env!("CARGO_PKG_VERSION"));
+    let mut gauges = InfoGauges::default();
+    gauges.add("symbolon_node_info", [[("node", &*id), ("name", name(&own)), ("version", version)]]);
+    gauges.add("symbolon_peer_info", peers.iter().map(|(peer, name)| [("peer", &**peer), ("name", name)]));
+    gauges.add("symbolon_not_ready", health.reasons.iter().map(|reason| [("reason", &*reason.name)]));
+    gauges.add("symbolon_alarm", health.alarms.iter().map(|alarm| [("alarm", &*alarm.name)]));
+    gauges.into_text()
+}
+
+/// Caches the number of objects per collection, so that they are counted at most once a second.
+#[derive(Default)]
+pub(super) struct CountCache {
+    last: Mutex<Option<(Tick, BTreeMap<String, usize>)>>,
+}
+
+impl CountCache {
+    pub(super) fn of(&self, view: &View, now: Tick) -> BTreeMap<String, usize> {
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*last {
+            Some((at, counts)) if now.0 < at.0 + COUNTS_TTL_MS => counts.clone(),
+            _ => last.insert((now, count(view))).1.clone(),
+        }
+    }
+}
+
+fn count(view: &View) -> BTreeMap<String, usize> {
+    let totals = [
+        ("signing_keys", view.token_keys.len()),
+        ("cluster_nodes", view.nodes.len()),
+        ("revoked", view.entries.len()),
+        ("cells", view.cells.len()),
+    ];
+    let collections = COLLECTIONS.iter().map(|kind| (kind.name, view.ids(kind.collection, "").count()));
+    totals.into_iter().chain(collections).map(|(name, count)| (name.to_owned(), count)).collect()
+}

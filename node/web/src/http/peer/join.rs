@@ -1,0 +1,164 @@
+//! The endpoint at which an invited node joins the cluster.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, State};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::HeaderMap;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::admin::{self, Invitation, Join, PeerInfo, welcome_message};
+use symbolon_core::link::RequestTarget;
+use symbolon_core::request::{Actor, Question};
+use symbolon_server_base::acme::AcmeSection;
+use symbolon_server_base::callers::network;
+use symbolon_server_base::certificate::{
+    CertificateOwner, IssuedCertificate, SignedCertificateRequest, request_signing_input,
+};
+use symbolon_server_base::cluster::link::Links;
+use symbolon_server_base::cluster::peer_http::SECRET_HEADER;
+use symbolon_server_base::pki::tls::bare_host;
+
+use super::{gossip, secret};
+use crate::http::admin::{Peer, peer_info};
+use crate::http::middleware::read::Json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App, ops};
+
+/// The burst size and refill interval for join requests from one address.
+pub(in crate::http) const BURST: u64 = 50;
+pub(in crate::http) const REFILL_MS: u64 = 1000;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/join", post(join))
+}
+
+/// A new node, the public key of its invitation, and two signatures over the node: by that key, and by the node's own.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct JoinRequest {
+    node: Peer,
+    invitation: String,
+    by_invitation: String,
+    by_newcomer: String,
+}
+
+async fn join(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+    Json(joining): Json<JoinRequest>,
+) -> Result<axum::Json<Value>, ApiError> {
+    if !app.joining.allows(network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+        return Err(ApiError::new(
+            429,
+            "too_many_requests",
+            "too many requests from this IP address: try again later",
+        )
+        .retry());
+    }
+    check_secret(&app, &joining.node, &headers, "/api/gossip/join")?;
+    let (csr, node) = (joining.node.certificate.clone(), peer_info(joining.node)?);
+    let info = node.clone();
+    let question = Join {
+        node,
+        invitation: decode_field("invitation", &joining.invitation)?,
+        by_invitation: decode_field("by_invitation", &joining.by_invitation)?,
+        by_newcomer: decode_field("by_newcomer", &joining.by_newcomer)?,
+    };
+    let (newcomer, subject) = (question.node.node, question.subject());
+    let actor = Actor::Anonymous(peer.ip().to_string());
+    let (answer, _) = app.ask(actor.clone(), question, None).await?;
+    if let Err(refusal) = &answer {
+        app.note_refusal(&actor, Join::NAME, subject.clone(), &refusal.to_string());
+    }
+    answer?;
+    let payload = welcome(&app, &info, csr.as_ref());
+    let signature = URL_SAFE_NO_PAD.encode(app.signer.sign(&welcome_message(newcomer, &payload)));
+    Ok(axum::Json(json!({ "welcome": payload, "signature": signature })))
+}
+
+/// Rejects a new node that requires the link secret if the response will not prove that secret. The node would
+/// discard the response, leaving the cluster with a member that never serves.
+pub(in crate::http) fn check_secret(
+    app: &App,
+    newcomer: &Peer,
+    headers: &HeaderMap,
+    path: &str,
+) -> Result<(), ApiError> {
+    if !newcomer.requires_secret || proves_secret(app, headers, path) {
+        return Ok(());
+    }
+    let problem = "link.secret_file: the joining node requires a link secret that this node does not have: use the \
+         same file on both, or set link.mode to \"permissive\" on the new node until all nodes have the \
+         secret";
+    Err(ApiError::new(400, "invalid", problem))
+}
+
+/// Whether a request proves the link secret, in which case the response proves it too.
+pub(in crate::http) fn proves_secret(app: &App, headers: &HeaderMap, path: &str) -> bool {
+    let proof = secret::decode_header(headers, SECRET_HEADER);
+    let target = RequestTarget { to: secret::recipient_id(app, path), path };
+    let is_proven = |links: &Links| matches!(links.admit(target, proof.as_deref()), Ok(Some(_)));
+    app.links.as_ref().is_some_and(|links| is_proven(links))
+}
+
+/// An invitation as text: the address of this node, and the code that the new node presents to it.
+pub(in crate::http) fn encode_invitation(app: &App, invitation: &Invitation) -> String {
+    let code = URL_SAFE_NO_PAD.encode([&invitation.fingerprint[..], &invitation.seed[..]].concat());
+    let address = app.handle.view().config.address.clone();
+    format!("{}/{code}", address.strip_prefix("https://").unwrap_or(&address))
+}
+
+/// Signs the certificate that a new node requests, if this node has the CA key. The certificate covers only the hosts
+/// of the node's address and of the issuer.
+fn issue_certificate(app: &App, newcomer: &PeerInfo, csr: &SignedCertificateRequest) -> Option<IssuedCertificate> {
+    let signature = URL_SAFE_NO_PAD.decode(&csr.signature).ok()?.try_into().ok()?;
+    let key = app.crypto.ecdsa.verifying_key(&newcomer.gossip_key)?;
+    if !key.verify(&request_signing_input(&admin::join_message(newcomer), &csr.wanted), &signature) {
+        return None;
+    }
+    let (host, view) = (bare_host(&newcomer.address), app.handle.view());
+    let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
+    match app.ca_files.as_ref()?.issue(&csr.wanted, &owner, &[], app.now()) {
+        Ok(issued) => {
+            tracing::info!(node = %newcomer.node, address = newcomer.address, "issued a certificate to the new member");
+            Some(issued)
+        }
+        Err(problem) => {
+            tracing::info!(
+                node = %newcomer.node,
+                problem,
+                "could not issue a certificate to the new member; another member may be able to issue one"
+            );
+            None
+        }
+    }
+}
+
+/// Builds the response to a new node: the cluster, its members and an optional certificate. It is returned as a
+/// string because the signature covers its exact bytes.
+pub(in crate::http) fn welcome(app: &App, info: &PeerInfo, csr: Option<&SignedCertificateRequest>) -> String {
+    let newcomer = info.node;
+    let view = app.handle.view();
+    let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
+    let members = view.nodes.values().filter(|record| view.roster.is_member(record.node) && record.node != newcomer);
+    json!({
+        "cluster": view.config.cluster,
+        "issuer": view.config.issuer,
+        "cluster_key": view.roster.key().map(|key| encode(key)),
+        "statements": view.roster.statements().map(|statement| encode(&statement.to_bytes())).collect::<Vec<_>>(),
+        "peers": members.map(|record| gossip::connection_info(record)).collect::<Vec<_>>(),
+        "certificate": csr.and_then(|csr| issue_certificate(app, info, csr)),
+        "acme": ops::acme(app).and_then(|acme| AcmeSection::to_inherit(&acme.settings)),
+    })
+    .to_string()
+}
+
+/// Decodes a field of exactly `N` bytes in base64url.
+pub(in crate::http) fn decode_field<const N: usize>(name: &str, text: &str) -> Result<[u8; N], ApiError> {
+    let decoded = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| bytes.try_into().ok());
+    decoded.ok_or_else(|| ApiError::new(400, "invalid", format!("{name}: must be {N} bytes in base64url")))
+}

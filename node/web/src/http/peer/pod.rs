@@ -1,0 +1,69 @@
+//! The endpoint at which a Kubernetes pod exchanges its service account token for an invitation.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, State};
+use axum::response::{IntoResponse, Response};
+use hyper::{HeaderMap, StatusCode};
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_core::admin::Invite;
+use symbolon_core::request::{Actor, Question};
+use symbolon_server_base::callers::network;
+use zeroize::Zeroizing;
+
+use super::join;
+use crate::http::middleware::read::Json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/pod", post(invite))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PodToken {
+    token: Zeroizing<String>,
+}
+
+async fn invite(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+    Json(PodToken { token }): Json<PodToken>,
+) -> Result<Response, ApiError> {
+    let Some(pods) = &app.pods else {
+        return Err(ApiError::new(
+            404,
+            "off",
+            "joining as a pod is disabled: set kubernetes.account to the pods' service account",
+        ));
+    };
+    if !app.joining.allows(network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
+        return Err(ApiError::new(
+            429,
+            "too_many_requests",
+            "too many requests from this IP address: try again later",
+        )
+        .retry());
+    }
+    // The link secret is also required, so that an intercepted token is useless by itself.
+    if !join::proves_secret(&app, &headers, "/api/gossip/pod") {
+        let problem = "joining as a pod requires the link secret: configure the same link.secret_file on all pods";
+        return Err(ApiError::new(403, "not_admitted", problem));
+    }
+    let refuse = |problem: &str| {
+        let actor = Actor::Anonymous(peer.ip().to_string());
+        app.note_refusal(&actor, Invite::NAME, "a pod".to_owned(), problem);
+    };
+    let pod = pods.whose(token).await.map_err(|problem| {
+        refuse(&problem);
+        ApiError::new(403, "not_admitted", "the pod's token was rejected: see this node's audit log for the reason")
+    })?;
+    let actor = Actor::Anonymous(format!("{}, pod {pod}", peer.ip()));
+    let invitation = app.ask(actor, Invite, None).await?.0.inspect_err(|refusal| refuse(&refusal.to_string()))?;
+    Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::encode_invitation(&app, &invitation) })))
+        .into_response())
+}

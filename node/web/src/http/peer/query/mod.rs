@@ -1,0 +1,71 @@
+//! Handles other members' queries for data outside the replicated state. Queries and responses are encrypted and
+//! signed with the members' keys, so the sender is authenticated and only it can read the response.
+//!
+//! To add a query kind, create a module here with its name (`KIND`) and a handler, and add it to [`dispatch`]. The
+//! querying node passes that name to [`Members::ask`](symbolon_server_base::cluster::members::Members::ask). Each kind defines its
+//! own encoding, which must be bounded and allow for additional fields. If a member's build does not support the
+//! kind, the result is [`PeerQueryError::Older`](symbolon_server_base::cluster::members::PeerQueryError::Older). A handler must not
+//! change replicated state.
+
+mod acme;
+pub(super) mod audit;
+pub(in crate::http) mod audit_search;
+mod certificate;
+pub(in crate::http) mod issuer;
+pub(in crate::http) mod policies;
+pub(in crate::http) mod readiness;
+pub(in crate::http) mod settings_test;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, Request, State};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use symbolon_core::query::Query;
+use symbolon_server_base::cluster::peer_http::FRAME_TYPE;
+
+use crate::http::middleware::read;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/query", post(handle_query))
+}
+
+/// The response to a query, or an error message. `None` if this build does not support the query's kind.
+type QueryOutcome = Option<Result<Vec<u8>, String>>;
+
+/// Calls the handler for the query's kind.
+async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
+    match &*query.kind {
+        audit_search::KIND => Some(audit_search::answer(app, query).await),
+        acme::KIND => Some(acme::answer(app, query)),
+        audit::KIND => Some(audit::answer(app, query).await),
+        certificate::KIND => Some(certificate::answer(app, query)),
+        issuer::KIND => Some(issuer::answer(app)),
+        policies::KIND => Some(policies::answer(app)),
+        readiness::KIND => Some(readiness::answer(app)),
+        settings_test::KIND => Some(settings_test::answer(app, query).await),
+        _ => None,
+    }
+}
+
+async fn handle_query(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    if !read::is_type(request.headers(), FRAME_TYPE) {
+        return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
+    }
+    let received = app.uploads.receive(peer.ip(), request.into_body()).await?;
+    let query = app.members.read(&received.frame)?;
+    let answer = dispatch(&app, &query).await;
+    let answer =
+        answer.ok_or_else(|| ApiError::new(404, "unknown_kind", "this node does not support this kind of query"))?;
+    let frame = app.members.answer(&query, answer.as_deref().map_err(String::as_str))?;
+    let mut response = frame.into_response();
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_TYPE));
+    Ok(response)
+}

@@ -1,0 +1,158 @@
+//! Messages: sentences that the code and the recipes produce in English. Pages show them in the reader's language.
+//!
+//! The catalog in `node/web/texts/messages/` has one entry for each message:
+//!
+//! ```toml
+//! [group_limit_exceeded]
+//! en = "at most {count} groups are allowed"
+//! de = "höchstens {count} Gruppen sind erlaubt"
+//! fr = "{count} groupes au plus sont autorisés"
+//! released = "at most {count} groups"
+//! ```
+//!
+//! * The table name is the message ID: snake_case, and unique across all files. Audit entries and operators' language
+//!   files refer to it, so never change or reuse it.
+//! * `en` is the sentence exactly as the code formats it. It is matched against the code's output at run time, so the
+//!   code that produces a message does not name its ID.
+//! * `released` is the sentence of the releases that had no message IDs, and is absent from later messages. Their audit
+//!   entries, their nodes and language files written for them use it, so never change or remove it.
+//! * All sentences of an entry have the same placeholders. A placeholder's name consists of lowercase letters, and it
+//!   needs literal text beside it. The values of `{what}` and `{problem}` are messages themselves.
+//!
+//! A sentence that matches `en` or `released` yields an ID and arguments, which are rendered in the reader's language,
+//! or else in the current English wording. `node/tests/messages.rs` checks the catalog against the code.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::catalog::{CATALOG, NESTED, NOUN, RecognizedMessage, is_name};
+use super::languages::same_language;
+use super::pattern::Pattern;
+
+/// The name of the TOML section with messages in operators' language files.
+pub(super) const SECTION: &str = "messages";
+
+/// The maximum depth of messages within messages. Text that is nested deeper is left unchanged.
+const MAX_DEPTH: usize = 8;
+
+/// The translations of messages into one language. The default has none, and so renders the current English wording.
+#[derive(Default)]
+pub struct Messages {
+    /// Keyed by the index of the message in the catalog.
+    translations: BTreeMap<usize, Pattern>,
+}
+
+impl Messages {
+    /// The messages of a built-in language, also for its regional variants. Empty for all other languages.
+    pub fn built_in(language: &str) -> Messages {
+        let entries = CATALOG.entries.iter();
+        let sentences: Vec<&str> = if same_language("de", language) {
+            entries.map(|entry| entry.text.de.as_str()).collect()
+        } else if same_language("fr", language) {
+            entries.map(|entry| entry.text.fr.as_str()).collect()
+        } else {
+            Vec::new()
+        };
+        Messages { translations: sentences.into_iter().map(Pattern::parse).enumerate().collect() }
+    }
+
+    /// The built-in messages of a language, overridden by the operator's own translations.
+    pub(super) fn with_overrides(language: &str, overrides: BTreeMap<usize, Pattern>) -> Messages {
+        let mut messages = Messages::built_in(language);
+        messages.translations.extend(overrides);
+        messages
+    }
+
+    /// Renders a message in this language, or in the current English wording if it has no translation. Any other
+    /// text is returned unchanged.
+    pub fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
+        self.localize_nested(english, 0, false)
+    }
+
+    /// Renders a stored message by its [record](super::message_record). Without a usable record, this is
+    /// [`Messages::say`] for the English text that was stored with it.
+    pub fn say_recorded<'a>(&self, record: &Value, english: &'a str) -> Cow<'a, str> {
+        match CATALOG.read_record(record) {
+            Some(found) if self.translations.contains_key(&found.entry) => Cow::Owned(self.render(&found, 0)),
+            Some(found) => Cow::Owned(self.find(english).unwrap_or_else(|| Messages::default().render(&found, 0))),
+            None => self.say(english),
+        }
+    }
+
+    /// The translation of a message, if there is one.
+    pub fn find(&self, english: &str) -> Option<String> {
+        self.translate(english, 0)
+    }
+
+    /// Considers only translated messages, so that a general pattern in an operator's file also covers the more
+    /// specific sentences that the file omits.
+    fn translate(&self, english: &str, depth: usize) -> Option<String> {
+        if self.translations.is_empty() {
+            return None;
+        }
+        let found = CATALOG.recognize(english, |found| self.translations.contains_key(&found.entry))?;
+        Some(self.render(&found, depth))
+    }
+
+    fn localize_nested<'a>(&self, english: &'a str, depth: usize, is_noun: bool) -> Cow<'a, str> {
+        if depth > MAX_DEPTH {
+            return Cow::Borrowed(english);
+        }
+        // English text is already readable, so it is reworded only if it certainly is a message.
+        let reworded = || {
+            let found = CATALOG.recognize(english, |found| is_noun || !found.is_ambiguous)?;
+            Some(Messages::default().render(&found, depth))
+        };
+        self.translate(english, depth).or_else(reworded).map_or(Cow::Borrowed(english), Cow::Owned)
+    }
+
+    fn render(&self, found: &RecognizedMessage<'_>, depth: usize) -> String {
+        let prefix = match found.prefix.strip_suffix(": ").filter(|name| !is_name(name)) {
+            Some(name) => format!("{}: ", self.localize_nested(name, depth + 1, false)),
+            None => found.prefix.to_owned(),
+        };
+        let pattern = self.translations.get(&found.entry).unwrap_or(&CATALOG.entries[found.entry].english);
+        let sentence = pattern.fill(|name| {
+            let value = found.arguments.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| *value);
+            if NESTED.contains(&name) {
+                self.localize_nested(value, depth + 1, name == NOUN)
+            } else {
+                Cow::Borrowed(value)
+            }
+        });
+        prefix + &sentence
+    }
+}
+
+/// The file that operators translate: the texts of the pages, and the ID and English sentence of each message.
+pub fn translation_template() -> String {
+    let sentences: BTreeMap<&str, &str> =
+        CATALOG.entries.iter().map(|entry| (entry.id.as_str(), entry.text.en.as_str())).collect();
+    let messages = toml::to_string(&BTreeMap::from([(SECTION, sentences)])).expect("texts are TOML");
+    let heading = "# Error messages and app descriptions. Keep the message ID on the left and translate the text.";
+    format!("{}\n{heading}\n{messages}", super::ENGLISH)
+}
+
+/// Each message, in its current English wording.
+pub fn messages() -> impl Iterator<Item = &'static str> {
+    CATALOG.entries.iter().map(|entry| entry.text.en.as_str())
+}
+
+/// Parses an operator's translation of the message with this index in the catalog.
+///
+/// # Errors
+/// The translation's placeholders differ from those of the English sentence.
+pub(super) fn parse_translation(entry: usize, text: &str) -> Result<Pattern, String> {
+    let pattern = Pattern::parse(text);
+    let expected: BTreeSet<&String> = CATALOG.entries[entry].english.names.iter().collect();
+    let given: BTreeSet<&String> = pattern.names.iter().collect();
+    if let Some(name) = expected.difference(&given).next() {
+        return Err(format!("{{{name}}} is missing"));
+    }
+    if let Some(name) = given.difference(&expected).next() {
+        return Err(format!("unknown placeholder {{{name}}}: use only the placeholders of the English text"));
+    }
+    Ok(pattern)
+}

@@ -1,0 +1,54 @@
+//! The recipes of SAML apps, from `node/web/recipes/saml/`. Their parameters are profile fields.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use serde_json::{Map, Value};
+
+use crate::recipes::connect::origin;
+use crate::recipes::{Recipe, Values, registrations};
+
+const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-saml.rs"));
+/// The parameter with the app's URL.
+pub(super) const HOME: &str = "client_uri";
+
+/// The built-in SAML recipes, by name.
+pub fn saml_recipes() -> &'static BTreeMap<&'static str, Recipe> {
+    static RECIPES: LazyLock<BTreeMap<&str, Recipe>> = LazyLock::new(|| {
+        FILES.iter().map(|(name, text)| (*name, toml::from_str(text).expect("a test reads each recipe"))).collect()
+    });
+    &RECIPES
+}
+
+pub(super) fn find(name: Option<&str>) -> Option<&'static Recipe> {
+    saml_recipes().get(name?)
+}
+
+/// Adds the recipe's fields to those that were typed, which take precedence.
+pub(super) fn add_defaults(recipe: &Recipe, fields: &mut Map<String, Value>) -> Result<(), String> {
+    let is_set = |name: &str| fields.get(name).is_some_and(|value| !value.is_null());
+    // Parameters only serve to determine these two fields.
+    let is_complete = is_set("saml_entity_id") && is_set("saml_acs_urls");
+    if let Some((name, parameter)) = recipe.ask.iter().find(|(name, _)| !is_complete && !is_set(name)) {
+        let example = parameter.example.as_deref().unwrap_or_default();
+        return Err(format!("{name}: this recipe requires a value such as {example}"));
+    }
+    let mut home = String::new();
+    if let Some(Value::String(typed)) = fields.get_mut(HOME).filter(|_| !is_complete && recipe.ask.contains_key(HOME))
+    {
+        home = origin(typed).map_err(|problem| format!("{HOME}: {problem}"))?;
+        typed.clone_from(&home);
+    }
+    let profiles = registrations(recipe, &[], &Values::from([(HOME.to_owned(), home)]))?;
+    for (name, value) in profiles.into_iter().flat_map(|(_, profile)| profile) {
+        fields.entry(name).or_insert(value);
+    }
+    Ok(())
+}
+
+/// The recipe's notes, and whether it is untested.
+pub(super) fn notes(recipe: &Recipe) -> Vec<String> {
+    let (title, guide) = (&recipe.title, recipe.guide.first().filter(|_| recipe.tried.is_empty()));
+    let untested = guide.map(|guide| format!("This recipe was not tested with {title}. It is based on {guide}"));
+    recipe.notes(&Values::new()).into_iter().chain(untested).collect()
+}

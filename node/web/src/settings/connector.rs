@@ -1,0 +1,40 @@
+//! The production connector, which creates SMTP and LDAP clients from replicated settings.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use symbolon_core::config::host_of;
+use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
+use symbolon_server_base::directory::Ldap;
+use symbolon_server_base::mail::SmtpRelay;
+use symbolon_server_base::ports::{BoxFuture, Connector, Directory, Relay};
+
+/// Creates clients that use the real network.
+pub struct NetworkConnector {
+    /// Only the options that mail and the directory need from outside their sections.
+    node: Settings,
+}
+
+impl NetworkConnector {
+    /// The connector of a node with this configuration.
+    pub fn new(node: &Settings) -> NetworkConnector {
+        let (issuer, outgoing_ca, proxies) = (node.issuer.clone(), node.outgoing_ca.clone(), node.proxies.clone());
+        NetworkConnector { node: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() } }
+    }
+}
+
+impl Connector for NetworkConnector {
+    fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
+        SmtpRelay::of(&Settings { mail: mail.clone(), ..self.node.clone() }).map_err(|problem| problem.to_string())
+    }
+
+    fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
+        let lookup = tokio::net::lookup_host((host.to_owned(), 0));
+        Box::pin(async move { lookup.await.into_iter().flatten().map(|address| address.ip()).collect() })
+    }
+
+    fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
+        let directory = DirectorySettings { hbac_host: host_of(&self.node.issuer), ..directory.clone() };
+        Ldap::of(&directory).map_err(|problem| problem.to_string())
+    }
+}

@@ -1,0 +1,214 @@
+//! Selects the mail relay, the directory and the branding for each use, from the view that is published at that moment.
+//! There is no task that applies changes, so they also apply after a restart, a reload or a join.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use arc_swap::ArcSwapOption;
+use symbolon_core::fault::Invalid;
+use symbolon_core::oauth::ProbeResponse;
+use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
+use symbolon_core::state::{MergedSection, SectionName, View};
+use symbolon_server_base::config::{Settings, sections};
+use symbolon_server_base::formats::mail_message::Message;
+use symbolon_server_base::ports::{BlockingPool, BoxFuture, Connector, DeliveryError, Directory, Mail, Ports, Relay};
+use symbolon_server_base::runtime::handle::Handle;
+use zeroize::Zeroizing;
+
+use super::Candidate;
+use crate::setup::branding::{Branding, Logo};
+
+const EXPOSED_WHILE_QUEUED: &str =
+    "a restricted API token changed the mail settings while this link was queued: create a new link";
+
+/// A client for a section; `Ok(None)` if the node's own port serves it.
+type Client<T> = Result<Option<Arc<T>>, String>;
+
+/// The settings that apply on this node.
+pub struct LiveSettings {
+    pub(super) handle: Handle,
+    connector: Arc<dyn Connector>,
+    /// The node's own configuration. A simulated node has none.
+    node: ArcSwapOption<Settings>,
+    /// Why the latest scheduled backup failed.
+    pub backup_failure: ArcSwapOption<String>,
+    own_directory: Option<Arc<dyn Directory>>,
+    pub(super) own_branding: Arc<Branding>,
+    relay: SectionCache<Client<dyn Relay>>,
+    directory: SectionCache<Client<dyn Directory>>,
+    branding: SectionCache<Arc<Branding>>,
+}
+
+/// A value that is built from a section, and kept until the section changes.
+struct SectionCache<T>(Mutex<Option<(Arc<MergedSection>, T)>>);
+
+impl<T: Clone> SectionCache<T> {
+    fn new() -> SectionCache<T> {
+        SectionCache(Mutex::new(None))
+    }
+
+    fn get(&self, section: &Arc<MergedSection>, is_current: impl Fn(&T) -> bool, build: impl FnOnce() -> T) -> T {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*kept {
+            Some((source, value)) if Arc::ptr_eq(source, section) && is_current(value) => value.clone(),
+            _ => kept.insert((section.clone(), build())).1.clone(),
+        }
+    }
+}
+
+impl LiveSettings {
+    /// Redirects the ports for mail and for directory lookups, so that they follow the cluster's settings.
+    pub fn install(
+        ports: &mut Ports,
+        handle: &Handle,
+        node: Option<&Settings>,
+        branding: &Branding,
+    ) -> Arc<LiveSettings> {
+        let settings = Arc::new(LiveSettings {
+            handle: handle.clone(),
+            connector: ports.connector.clone(),
+            node: ArcSwapOption::empty(),
+            backup_failure: ArcSwapOption::empty(),
+            own_directory: ports.directory.clone(),
+            own_branding: Arc::new(branding.clone()),
+            relay: SectionCache::new(),
+            directory: SectionCache::new(),
+            branding: SectionCache::new(),
+        });
+        node.into_iter().for_each(|node| settings.reload(node));
+        ports.mail = Arc::new(LivePort { own: ports.mail.clone(), settings: settings.clone() });
+        ports.blocking_pool = Arc::new(LivePort { own: ports.blocking_pool.clone(), settings: settings.clone() });
+        settings
+    }
+
+    /// Replaces the node's own configuration.
+    pub fn reload(&self, node: &Settings) {
+        self.node.store(Some(Arc::new(Settings { socket: None, identity_key: None, ..node.clone() })));
+    }
+
+    /// The node's own configuration.
+    pub fn node_settings(&self) -> Option<Arc<Settings>> {
+        self.node.load_full()
+    }
+
+    /// The port that creates clients from settings.
+    pub fn connector(&self) -> &dyn Connector {
+        &*self.connector
+    }
+
+    /// The sections that the node's own configuration sets.
+    pub fn local_sections(&self) -> Vec<SectionName> {
+        self.node_settings().map(|node| node.local_sections().into_keys().collect()).unwrap_or_default()
+    }
+
+    /// A section of the node's own configuration, as a replacement for the cluster's value. This call reads files.
+    ///
+    /// # Errors
+    /// A file cannot be read, or the section is not valid as a cluster-wide setting.
+    pub fn local_candidate(&self, section: &SectionName) -> Result<Option<Candidate>, Invalid> {
+        let local = self.node_settings().and_then(|node| node.local_sections().remove(section));
+        let candidate = local.map(|local| Candidate::of_local(section, local)).transpose()?;
+        Ok(candidate.map(|candidate| candidate.replacing(&self.handle.view())))
+    }
+
+    /// The directory of users.
+    pub fn directory(&self) -> Option<Arc<dyn Directory>> {
+        self.cluster_directory(&self.handle.view()).ok()?.or_else(|| self.own_directory.clone())
+    }
+
+    /// The branding of the pages.
+    pub fn branding(&self) -> Arc<Branding> {
+        let view = self.handle.view();
+        let Some(section) = view.applied_section(&SectionName::Pages) else { return self.own_branding.clone() };
+        let has_these_logos =
+            |branding: &Arc<Branding>| branding.images() == view.section_images(&SectionName::Pages);
+        self.branding.get(section, has_these_logos, || {
+            let parsed = parse(&SectionName::Pages, section).unwrap_or_else(|_| Settings::blank());
+            Arc::new(Branding {
+                name: parsed.pages_name,
+                logo: view.site_logo().and_then(|logo| Logo::of(logo.bytes.clone()).ok()),
+                dark_logo: view.dark_site_logo().and_then(|logo| Logo::of(logo.bytes.clone()).ok()),
+                accent: parsed.pages_accent,
+                help: parsed.pages_help,
+                ..Branding::clone(&self.own_branding)
+            })
+        })
+    }
+
+    fn cluster_directory(&self, view: &View) -> Client<dyn Directory> {
+        let Some(section) = view.applied_section(&SectionName::Directory) else { return Ok(None) };
+        let build = || self.connector.directory(&parse(&SectionName::Directory, section)?.directory);
+        self.directory.get(section, |_| true, build)
+    }
+
+    fn cluster_relay(&self, view: &View) -> Client<dyn Relay> {
+        let Some(section) = view.applied_section(&SectionName::Mail) else { return Ok(None) };
+        self.relay.get(section, |_| true, || self.connector.relay(&parse(&SectionName::Mail, section)?.mail))
+    }
+}
+
+/// Parses a stored section. Only a release with other rules can have stored one that is invalid here.
+fn parse(name: &SectionName, section: &MergedSection) -> Result<Settings, String> {
+    sections::parse(name, &section.settings).map_err(|problem| {
+        tracing::error!(section = %name, %problem, "this node cannot apply a section of the cluster's settings");
+        format!("{name}.{problem}")
+    })
+}
+
+/// One of the node's own ports, which the cluster's settings replace while they apply.
+struct LivePort<T: ?Sized> {
+    own: Arc<T>,
+    settings: Arc<LiveSettings>,
+}
+
+impl Mail for LivePort<dyn Mail> {
+    fn is_there(&self) -> bool {
+        let view = self.settings.handle.view();
+        let has_server = |section: &Arc<MergedSection>| !section.settings.text("server").is_empty();
+        view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.own.is_there()
+    }
+
+    fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
+        let view = self.settings.handle.view();
+        let relay = match message.needs_trusted_mail && view.is_mail_exposed() {
+            true => Err(EXPOSED_WHILE_QUEUED.to_owned()),
+            false => self.settings.cluster_relay(&view),
+        };
+        match relay {
+            Ok(Some(relay)) => relay.send(message),
+            Ok(None) => self.own.send(message),
+            Err(problem) => Box::pin(std::future::ready(Err(DeliveryError { is_final: true, problem }))),
+        }
+    }
+
+    fn change(&self, server: Option<Arc<dyn Relay>>) {
+        self.own.change(server);
+    }
+}
+
+impl BlockingPool for LivePort<dyn BlockingPool> {
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        let Work::AskDirectory(inquiry) = work else { return self.own.work(work) };
+        let view = self.settings.handle.view();
+        match self.settings.cluster_directory(&view) {
+            Ok(Some(directory)) => {
+                let attested = directory.attest(inquiry);
+                Box::pin(async move { attested.await.map(WorkResult::Attested) })
+            }
+            Ok(None) if view.directory().is_some() => self.own.work(Work::AskDirectory(inquiry)),
+            // A password must not reach the server that only lists the hosts of nodes.
+            Ok(None) | Err(_) => Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent)))),
+        }
+    }
+
+    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> BoxFuture<()> {
+        self.own.delay_refusal(password, started_micros)
+    }
+
+    fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
+        self.own.probe(call)
+    }
+
+    fn run(&self, job: Box<dyn FnOnce() + Send>) {
+        self.own.run(job);
+    }
+}

@@ -1,0 +1,14 @@
+//! The replicated settings on a running node: validates changes, and builds the mail relay, the directory client and
+//! the branding that the current view describes.
+
+mod candidate;
+mod connector;
+mod live;
+mod report;
+
+pub use self::candidate::{Candidate, Mode};
+pub use self::connector::NetworkConnector;
+pub use self::live::LiveSettings;
+pub use self::report::SUSPENDED_WARNING;
+pub(crate) use self::report::cluster_warnings;
+pub use symbolon_server_base::config::fields::{Field, Upload, fields};

@@ -1,0 +1,124 @@
+//! Detects how this node is deployed, so that pages can show commands that run unchanged on its machine.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use symbolon_server_base::cluster::kubernetes::SERVICE_ACCOUNT_DIR;
+
+use crate::recipes::quote::{QuoteContext, Syntax};
+
+/// The directories of a system-wide node. Commands search them by default.
+pub const SYSTEM_DIRS: [&str; 2] = ["/etc/symbolon", "/var/lib/symbolon"];
+/// The files by which Docker and Podman mark their containers.
+const CONTAINER_MARKERS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
+/// The path of the binary in the container image, which has no shell.
+const IMAGE_BINARY: &str = "/usr/bin/symbolon";
+/// The number of digits of a container's id that container engines use as its default host name.
+const ID_DIGITS: usize = 12;
+
+/// A shell expression that prints the address at which others most likely reach the machine.
+const ADDRESS: &str = r#""$(hostname -I | cut -d' ' -f1)""#;
+
+/// Where a node runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Deployment {
+    /// The node runs as a system service.
+    #[default]
+    Machine,
+    /// The node runs in a container with this host name.
+    Container(String),
+    /// The node runs in a Kubernetes pod with this namespace, if known, and this name.
+    Pod(Option<String>, String),
+    /// The node runs from a custom location, with this configuration file.
+    Elsewhere(PathBuf),
+}
+
+/// How Symbolon was installed on a machine without a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InstallMethod {
+    /// Installed from the Debian package, whose service waits for a first start.
+    Package,
+    /// Installed as the container image with its `compose.yml`.
+    Compose,
+    /// Installed as a binary that is started by hand.
+    Program,
+}
+
+impl Deployment {
+    /// Detects how this process's node is deployed, given its configuration file.
+    pub fn of(config: &Path) -> Deployment {
+        let config = std::path::absolute(config).unwrap_or_else(|_| config.to_owned());
+        if !config.parent().is_some_and(|dir| SYSTEM_DIRS.map(Path::new).contains(&dir)) {
+            return Deployment::Elsewhere(config);
+        }
+        let line = |path: &str| fs::read_to_string(path).ok().map(|text| text.trim().to_owned());
+        let host = || line("/proc/sys/kernel/hostname").unwrap_or_default();
+        if std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
+            return Deployment::Pod(line(&format!("{SERVICE_ACCOUNT_DIR}/namespace")), host());
+        }
+        if CONTAINER_MARKERS.iter().any(|mark| Path::new(mark).exists()) {
+            Deployment::Container(host())
+        } else {
+            Deployment::Machine
+        }
+    }
+
+    /// A command for the node, with these arguments.
+    pub fn command(&self, arguments: &[&str]) -> String {
+        let program = match self {
+            Deployment::Machine => "sudo symbolon".to_owned(),
+            Deployment::Container(host) if is_container_id(host) => format!("docker exec -it {host} {IMAGE_BINARY}"),
+            Deployment::Container(_) => format!("docker compose exec symbolon {IMAGE_BINARY}"),
+            Deployment::Pod(Some(namespace), name) => {
+                format!("kubectl -n {} exec -it {} -- {IMAGE_BINARY}", shell_quote(namespace), shell_quote(name))
+            }
+            Deployment::Pod(None, name) => format!("kubectl exec -it {} -- {IMAGE_BINARY}", shell_quote(name)),
+            Deployment::Elsewhere(config) => format!("symbolon --config {}", shell_quote(&config.to_string_lossy())),
+        };
+        std::iter::once(program)
+            .chain(arguments.iter().map(|argument| shell_quote(argument)))
+            .collect::<Vec<_>>()
+            .join(" ")
+    }
+
+    /// The ways in which Symbolon may be installed on another machine. The most likely is the one used on this machine.
+    pub fn others(&self) -> [InstallMethod; 3] {
+        use InstallMethod::{Compose, Package, Program};
+        match self {
+            Deployment::Machine => [Package, Compose, Program],
+            Deployment::Container(_) | Deployment::Pod(..) => [Compose, Package, Program],
+            Deployment::Elsewhere(_) => [Program, Package, Compose],
+        }
+    }
+}
+
+impl InstallMethod {
+    /// The commands by which a new machine joins with this invitation.
+    pub fn join(self, invitation: &str) -> String {
+        let invitation = shell_quote(invitation);
+        match self {
+            InstallMethod::Package => {
+                format!(r"printf 'SYMBOLON_HTTP__ADDRESS=https://%s\nSYMBOLON_JOIN=%s\n' {ADDRESS} {invitation}")
+                    + " | sudo tee -a /etc/default/symbolon\nsudo systemctl restart symbolon"
+            }
+            InstallMethod::Compose => {
+                let names = r"SYMBOLON_NAME=%s\nSYMBOLON_ADDRESS=https://%s\nSYMBOLON_JOIN=%s\n";
+                format!("printf '{names}' \"$(hostname)\" {ADDRESS} {invitation} >> .env\ndocker compose up -d")
+            }
+            InstallMethod::Program => format!("symbolon serve --listen {ADDRESS}:8443 --join {invitation}"),
+        }
+    }
+}
+
+fn is_container_id(host: &str) -> bool {
+    host.len() == ID_DIGITS && host.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Quotes text, if needed, as one argument of a shell command.
+fn shell_quote(text: &str) -> String {
+    Syntax::Sh.quote(text, QuoteContext::Nothing)
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::{InstallMethod as Installed, SYSTEM_DIRS as OF_MACHINE};

@@ -1,0 +1,220 @@
+//! Makes the files of a new node from the setup form. They are written into a staging directory, which is renamed in
+//! one step, and then moved to their places. After an interruption there is either no node yet, or one that the next
+//! start finishes.
+
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::Path;
+
+use rcgen::KeyPair;
+use symbolon_core::replica::IdentityKeys;
+use symbolon_server_base::acme::AcmeSection;
+use symbolon_server_base::config::options::{self, OptionValue};
+use symbolon_server_base::config::{self, Settings};
+use symbolon_server_base::crypto::identity::{self, write_new, write_over};
+use symbolon_server_base::formats::urls::origin_of;
+use symbolon_server_base::pki::authority::{CertificateAuthority, KEY, hosts};
+use symbolon_server_base::ports::Clock as _;
+use symbolon_server_base::runtime::clock::SystemClock;
+use zeroize::Zeroizing;
+
+use super::{CONFIG, Environment, PendingSetup, format_problems, link};
+use crate::setup::new_node::{InitialConfig, NO_USERS, TlsFiles, first_validity, users_toml};
+
+/// The staging directory, while its files are being written.
+const STAGING_DIR: &str = "setup.new";
+/// The directory with the files of a new node, once all of them are complete.
+pub(super) const COMMITTED_DIR: &str = "setup.done";
+
+/// Where the users of a new node come from.
+pub(super) enum UserSource<'a> {
+    Administrator {
+        name: &'a str,
+        hash: &'a str,
+        /// Whether the administrator chose ACME and accepted the CA's terms.
+        uses_acme: bool,
+    },
+    /// The node joins the cluster of this name, and gets its users from that cluster.
+    Invited { cluster: &'a str, invitation: &'a str },
+}
+
+fn path_error(path: &Path) -> impl Fn(io::Error) -> String {
+    let path = path.display().to_string();
+    move |problem| format!("{path}: {problem}")
+}
+
+impl PendingSetup {
+    /// Creates a cluster CA and a server certificate, unless a certificate exists or the configuration names another
+    /// path. Returns true if the node uses its own CA.
+    pub(super) fn make_certificate(&self) -> Result<bool, String> {
+        let (tls, Settings { tls_cert, tls_key, .. }) = (self.dir.join("tls"), &self.settings);
+        let are_default = *tls_cert == tls.join("server.pem") && *tls_key == tls.join("server.key");
+        if !are_default || tls_cert.exists() || tls_key.exists() {
+            return Ok(are_default && tls.join(KEY).exists());
+        }
+        let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
+        let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?;
+        let pems = TlsFiles::make(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
+        let staging = self.dir.join("tls.new");
+        recreate_dir(&staging).map_err(path_error(&staging))?;
+        pems.files().into_iter().try_for_each(|(name, text, mode)| {
+            write_new(&staging.join(name), text.as_bytes(), mode).map_err(path_error(&staging))
+        })?;
+        fs::set_permissions(&staging, fs::Permissions::from_mode(0o755)).map_err(path_error(&staging))?;
+        // The rename also replaces an empty directory, but never one with content.
+        fs::rename(&staging, &tls).map_err(path_error(&tls))?;
+        Ok(true)
+    }
+
+    /// Stages the new node's files, commits them, and moves them into place.
+    pub(super) fn create_node(&self, origin: UserSource<'_>, issuer: &str) -> Result<(), String> {
+        if self.dir.join(COMMITTED_DIR).exists() {
+            // An earlier attempt made the node, but could not move its files to their places.
+            return install(&self.dir, &self.environment);
+        }
+        let cluster = match &origin {
+            UserSource::Administrator { .. } => &self.settings.cluster_name,
+            UserSource::Invited { cluster, .. } => *cluster,
+        };
+        let mut config = self.config(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
+        if let UserSource::Administrator { uses_acme: true, .. } = origin {
+            // This includes the environment's options, so the file names the CA whose terms were accepted.
+            let mut section = AcmeSection::of(&self.settings);
+            section.set("enabled", true);
+            section.set("accept_terms", true);
+            config += &section.text();
+        }
+        let settings = match self.has_config {
+            true => self.settings.clone(),
+            false => {
+                config::parse(&self.dir.join(CONFIG), &config, self.environment.clone()).map_err(format_problems)?
+            }
+        };
+        let staging = self.dir.join(STAGING_DIR);
+        recreate_dir(&staging).map_err(path_error(&staging))?;
+        let write = |name: &str, text: &str, mode: u32| {
+            write_new(&staging.join(name), text.as_bytes(), mode).map_err(path_error(&staging.join(name)))
+        };
+        identity::create(&staging.join("identity.key"), &IdentityKeys::generate(&self.crypto))
+            .map_err(|e| e.to_string())?;
+        match origin {
+            UserSource::Administrator { name, hash, .. } => write("users.toml", &users_toml(name, hash), 0o600)?,
+            UserSource::Invited { invitation, .. } => {
+                write("users.toml", NO_USERS, 0o600)?;
+                write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
+            }
+        }
+        if !self.has_config {
+            write(CONFIG, &config, 0o644)?;
+        }
+        if let Some(certificate) = self.certificate_for(&settings)? {
+            write("server.pem", &certificate, 0o644)?;
+        }
+        // This rename is the commit point: after it, the next start completes an interrupted setup.
+        fs::rename(&staging, self.dir.join(COMMITTED_DIR)).map_err(path_error(&staging))?;
+        fs::File::open(&self.dir).and_then(|dir| dir.sync_all()).map_err(path_error(&self.dir))?;
+        install(&self.dir, &self.environment)
+    }
+
+    /// The configuration of the node. Options of `http` that the environment sets are written into it, too, because commands of another user on
+    /// this machine do not have this environment.
+    fn config(&self, cluster: &str, issuer: &str, joins: bool) -> String {
+        let Settings { node_name, listen, address, .. } = &self.settings;
+        // A lone node is reached at the origin of the issuer. A node that joins needs an address of its own.
+        let issuer_origin = origin_of(issuer);
+        let address = match self.is_set("http.address") {
+            true => Some(&**address),
+            false => (listen.ip().is_unspecified() && !joins).then_some(&*issuer_origin),
+        };
+        let http = http_lines(&self.settings);
+        InitialConfig { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }.text()
+    }
+
+    /// A new certificate from the node's own CA, if the current one does not cover all of the node's hosts.
+    fn certificate_for(&self, settings: &Settings) -> Result<Option<String>, String> {
+        let (tls, known) = (self.dir.join("tls"), hosts(&self.settings));
+        let is_ours = settings.tls_cert == tls.join("server.pem") && tls.join(KEY).exists();
+        if !is_ours || hosts(settings).iter().all(|host| known.contains(host)) {
+            return Ok(None);
+        }
+        let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
+        let key = Zeroizing::new(fs::read_to_string(&settings.tls_key).map_err(path_error(&settings.tls_key))?);
+        let pair = KeyPair::from_pem(&key).map_err(failed)?;
+        let ca = CertificateAuthority::read(&tls)?;
+        ca.issue(&settings.node_name, hosts(settings), &pair, first_validity()).map(Some).map_err(failed)
+    }
+}
+
+/// Options of the section `http` that differ from their defaults, as lines.
+fn http_lines(settings: &Settings) -> String {
+    let lines = options::all().filter_map(|option| {
+        let name = option.key.strip_prefix("http.").filter(|name| !["listen", "address"].contains(name))?;
+        let given = settings.given.get(option.key)?;
+        let default = option.default.and_then(|default| option.kind.parse(default).ok());
+        let value = match given {
+            OptionValue::Text(text) => toml::Value::String(text.clone()),
+            OptionValue::Flag(flag) => toml::Value::Boolean(*flag),
+            OptionValue::Number(number) => toml::Value::Integer(i64::try_from(*number).ok()?),
+            OptionValue::List(items) => toml::Value::from(items.clone()),
+        };
+        (Some(given) != default.as_ref()).then(|| format!("{name} = {value}\n"))
+    });
+    lines.collect()
+}
+
+/// Makes an empty directory that only its owner can read, replacing whatever an interrupted process left.
+fn recreate_dir(path: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(problem),
+        _ => {}
+    }
+    DirBuilder::new().mode(0o700).create(path)
+}
+
+/// Moves the staged files of a new node, if any, to their final paths. The identity comes last.
+pub(super) fn install(dir: &Path, environment: &Environment) -> Result<(), String> {
+    let committed = dir.join(COMMITTED_DIR);
+    if !committed.exists() {
+        return Ok(());
+    }
+    let path = dir.join(CONFIG);
+    move_into_place(&committed.join(CONFIG), &path)?;
+    let settings = config::read(&path, environment.clone()).map_err(format_problems)?;
+    move_into_place(&committed.join("server.pem"), &settings.tls_cert)?;
+    if let Some(users) = &settings.users_file {
+        move_into_place(&committed.join("users.toml"), users)?;
+    }
+    move_into_place(&committed.join("identity.invitation"), &settings.invitation_file())?;
+    move_into_place(&committed.join("identity.key"), &settings.identity_file)?;
+    // The new names are synced to the disk before the old ones are removed.
+    fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(path_error(dir))?;
+    match fs::remove_file(dir.join(link::FILE)) {
+        Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(path_error(dir)(problem)),
+        _ => {}
+    }
+    fs::remove_dir_all(&committed).map_err(path_error(&committed))
+}
+
+/// Moves a file from the staging directory to its final path, unless it was moved already. Only a certificate may
+/// overwrite another file.
+fn move_into_place(from: &Path, to: &Path) -> Result<(), String> {
+    if !from.exists() {
+        return Ok(());
+    }
+    if let Some(parent) = to.parent() {
+        fs::create_dir_all(parent).map_err(path_error(parent))?;
+    }
+    let is_certificate = from.ends_with("server.pem");
+    if (is_certificate || !to.exists()) && fs::rename(from, to).is_ok() {
+        return Ok(());
+    }
+    // The destination is on another volume, or exists already.
+    let bytes = Zeroizing::new(fs::read(from).map_err(path_error(from))?);
+    if fs::read(to).is_ok_and(|existing| existing == *bytes) {
+        return Ok(());
+    }
+    let mode = fs::metadata(from).map_err(path_error(from))?.permissions().mode() & 0o777;
+    let written = if is_certificate { write_over(to, &bytes, mode) } else { write_new(to, &bytes, mode) };
+    written.map_err(path_error(to))
+}
