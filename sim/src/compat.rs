@@ -8,16 +8,16 @@ use symbolon_core::testkit::Disk;
 use symbolon_engine::history::Place;
 
 use crate::checks::{Checks, FinalState};
+use crate::client::api::{Api, Session};
+use crate::client::{AdminRequest as Order, Call, CallResult as Heard, PasswordLink, ReplicaClient as Asker};
+use crate::environment::crypto::SeededRandom as Source;
 use crate::history::Recorder;
-use crate::modes::client::api::Api;
-use crate::modes::lies::Member;
 use crate::modes::live::cluster::LiveNode;
-use crate::modes::look::Stand;
-use crate::modes::quick::Asker;
-use crate::modes::quick::crypto::Source;
 use crate::modes::simulated::Stored;
-use crate::modes::{Ask, Call, Heard, Names, Order, PasswordLink, Run, Session};
 use crate::plan::{Expect, StepAction};
+use crate::runner::byzantine::MemberSecrets as Member;
+use crate::runner::snapshot::ViewSnapshot as Stand;
+use crate::runner::{NameBindings as Names, Run, StepRequest as Ask};
 
 #[doc(hidden)]
 impl Checks {
@@ -39,6 +39,10 @@ impl FinalState<'_> {
 
 #[doc(hidden)]
 impl Recorder {
+    pub fn step(&mut self, node: Option<usize>, verb: &StepAction, about: &[String]) {
+        self.begin_step(node, verb, verb.title(), about)
+    }
+
     pub fn be_patient(&mut self, patience_ms: u64) {
         self.set_attribution_window(patience_ms)
     }

@@ -4,11 +4,15 @@
 // Only the crate's own tests use it as a library.
 #![allow(missing_docs)]
 
+pub mod active_mutant;
 pub mod bench;
 pub mod checks;
 pub mod cli;
+pub mod client;
 mod compat;
 pub mod coverage;
+pub mod environment;
+pub mod generators;
 mod guidance;
 pub mod history;
 pub mod measure;
@@ -19,7 +23,9 @@ pub mod mutants;
 mod numbers;
 pub mod plan;
 pub mod report;
+pub mod runner;
 pub mod scripts;
+mod shrink;
 pub mod simulation;
 pub mod workload;
 

@@ -4,6 +4,7 @@
 
 pub mod batch;
 mod logical_state;
+pub(crate) mod names;
 
 use std::collections::HashMap;
 
@@ -12,10 +13,10 @@ use symbolon_core::crdt::{Dot, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Row;
 use symbolon_core::state::{CellId, View};
 
-use crate::history::names::cell;
-
 pub use batch::Batch;
 pub use logical_state::{IntrospectionResult, LogicalClient, LogicalOutcome, LogicalState};
+
+use self::names::cell;
 
 /// One op as its author made it.
 struct Op {

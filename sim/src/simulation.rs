@@ -8,16 +8,18 @@ use symbolon_engine::seed_runner::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, Step};
 
+use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
-use crate::guidance::{Probe, outline};
-use crate::modes::core_mode::{self, ActiveMutant};
-use crate::modes::{UnsupportedPlan, turmoil_mode};
-use crate::mutants::CATALOGUE;
-use crate::plan::patterns::Origin;
-use crate::plan::{
-    Plan, branch, generate, generate_admin_race, generate_busy, generate_candidate, generate_codes, generate_mixed,
+use crate::generators::{
+    branch, generate, generate_admin_race, generate_busy, generate_candidate, generate_codes, generate_mixed,
     generate_race, generate_recoveries, generate_scripted, generate_scripted_http,
 };
+use crate::guidance::{Probe, outline};
+use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
+use crate::mutants::CATALOGUE;
+use crate::plan::Plan;
+use crate::plan::patterns::Origin;
+use crate::runner::phases;
 
 /// The number of hash characters that reports show.
 const SHORT_HASH_LEN: usize = 12;
@@ -199,7 +201,7 @@ impl Simulation {
 }
 
 /// Converts the result of a run to the engine's type.
-fn engine_verdict(verdict: core_mode::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
+fn engine_verdict(verdict: phases::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
     let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
     let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
     symbolon_engine::Verdict {

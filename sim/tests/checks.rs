@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_sim::checks::{Checks, Moment, Observation};
+use symbolon_sim::environment::crypto::{SeededRandom, crypto};
 use symbolon_sim::model::Batch;
-use symbolon_sim::modes::core_mode::crypto::{SeededRandom, crypto};
 use symbolon_sim::plan::Plan;
 
 /// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.

@@ -5,8 +5,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use symbolon_engine::shrink::{Limit, ShrinkLimits, shrink, shrink_with};
-use symbolon_sim::modes::core_mode::{ActiveMutant, run, run_with_mutant};
-use symbolon_sim::plan::{Plan, PlanItem, generate};
+use symbolon_sim::active_mutant::ActiveMutant;
+use symbolon_sim::generators::generate;
+use symbolon_sim::modes::core_mode::{run, run_with_mutant};
+use symbolon_sim::plan::{Plan, PlanItem};
 use symbolon_sim::simulation::SimulationMode;
 
 /// Few enough seeds for a developer who waits. `symbolon-sim fuzz` runs more.

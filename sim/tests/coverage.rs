@@ -6,8 +6,9 @@ use std::path::Path;
 
 use symbolon_engine::World as _;
 use symbolon_sim::coverage::{Coverage, Situation};
+use symbolon_sim::generators::{generate, generate_mixed};
 use symbolon_sim::modes::{core_mode, turmoil_mode};
-use symbolon_sim::plan::{Plan, StepAction, generate, generate_mixed};
+use symbolon_sim::plan::{Plan, StepAction};
 use symbolon_sim::report::CoverageReport;
 use symbolon_sim::scripts::Task;
 use symbolon_sim::simulation::SimulationMode;

@@ -8,8 +8,9 @@ use symbolon_engine::report::describe;
 use symbolon_engine::report::html::{Page, page};
 use symbolon_engine::report::story::story;
 use symbolon_engine::report::timeline::{Detail, timeline};
+use symbolon_sim::generators::generate;
 use symbolon_sim::modes::core_mode;
-use symbolon_sim::plan::{Plan, generate};
+use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 
 /// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use symbolon_engine::history::{Details, WriteOutcome};
 use symbolon_engine::{Inspection, Reseed, RunMode, World as _};
+use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::history::MAX_TEXT_CHARS;
-use symbolon_sim::modes::core_mode::ActiveMutant;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 

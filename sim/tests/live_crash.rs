@@ -2,15 +2,16 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-use crate::common;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use symbolon_sim::client::api::{Api, GossipStats, Session};
 use symbolon_sim::modes::live::Cluster;
-use symbolon_sim::modes::live::api::{Api, GossipStats, Session};
 use symbolon_sim::modes::live::cluster::{PASSWORD, USER};
 use symbolon_sim::plan::action::Auth;
+
+use crate::common;
 
 const CRASHES: usize = 20;
 const WRITERS: usize = 4;

@@ -1,7 +1,8 @@
 //! Tests the `perform` step, and the verdicts of the mixed workload's model.
 
+use symbolon_sim::generators::generate_mixed;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
-use symbolon_sim::plan::{Plan, generate_mixed};
+use symbolon_sim::plan::Plan;
 use symbolon_sim::report::CoverageReport;
 
 fn plan(steps: &str) -> Result<Plan, String> {

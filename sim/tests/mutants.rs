@@ -1,11 +1,5 @@
 //! Tests that each mutant is detected quickly, that its failure replays identically, and that its plan shrinks.
 
-// The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
-#[path = "../../core/tests/common/mutant_checks.rs"]
-mod mutant_checks;
-#[path = "../../node/tests/silent_address.rs"]
-mod silent_address;
-
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -13,12 +7,20 @@ use std::time::Duration;
 use symbolon_engine::World as _;
 use symbolon_engine::seed_runner::{quietly, resolve_names};
 use symbolon_engine::shrink::{Limit, ShrinkLimits};
-use symbolon_sim::modes::core_mode::{ActiveMutant, run, run_with_mutant};
+use symbolon_sim::active_mutant::ActiveMutant;
+use symbolon_sim::generators::generate;
+use symbolon_sim::modes::core_mode::{run, run_with_mutant};
 use symbolon_sim::modes::turmoil_mode;
 use symbolon_sim::mutant_search::{Detection, SearchOutcome, find_mutant};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, DetectionMethod};
-use symbolon_sim::plan::{Plan, PlanItem, generate};
+use symbolon_sim::plan::{Plan, PlanItem};
 use symbolon_sim::simulation::SimulationMode;
+
+// The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
+#[path = "../../core/tests/common/mutant_checks.rs"]
+mod mutant_checks;
+#[path = "../../node/tests/silent_address.rs"]
+mod silent_address;
 
 /// The workspace root, for plans and pages.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");

@@ -1,7 +1,8 @@
 //! Tests scripted operations in generated plans and in scenarios.
 
+use symbolon_sim::generators::{generate_scripted, generate_scripted_http};
 use symbolon_sim::modes::{core_mode, live, turmoil_mode};
-use symbolon_sim::plan::{Plan, generate_scripted, generate_scripted_http};
+use symbolon_sim::plan::Plan;
 use symbolon_sim::scripts::{Task, check_route_table};
 
 fn plan(nodes: usize, steps: &str) -> Plan {

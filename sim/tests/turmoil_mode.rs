@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use symbolon_core::crypto::soft;
 use symbolon_engine::{Reseed, RunMode};
-use symbolon_sim::modes::core_mode::{self, ActiveMutant};
+use symbolon_sim::active_mutant::ActiveMutant;
+use symbolon_sim::generators::{generate, generate_busy, generate_busy_for, generate_race_free};
+use symbolon_sim::modes::core_mode;
 use symbolon_sim::modes::turmoil_mode::{self, Outcome, play, run, run_with_mutant};
-use symbolon_sim::plan::{
-    LinkSetting, Plan, PlanItem, StepAction, generate, generate_busy, generate_busy_for, generate_race_free,
-};
+use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
 
 /// A plan in which one side of a partition registers a client, and the other side revokes a token after the partition.
 const CONVERSATION: &str = r#"

@@ -2,10 +2,12 @@
 
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Failure, Plan as _, RunMode, World as _};
+use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::coverage::Situation;
-use symbolon_sim::modes::core_mode::{self, ActiveMutant, Verdict};
-use symbolon_sim::modes::turmoil_mode;
-use symbolon_sim::plan::{Plan, StepAction, generate, generate_busy};
+use symbolon_sim::generators::{generate, generate_busy};
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{Plan, StepAction};
+use symbolon_sim::runner::Verdict;
 use symbolon_sim::simulation::SimulationMode;
 
 fn parse(text: &str) -> Plan {

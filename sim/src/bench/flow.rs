@@ -12,11 +12,11 @@ use tokio::task::JoinSet;
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
 use super::tokens::{bare_client, launch_bare};
-use crate::modes::live::api::{Api, Client, Session};
+use crate::client::api::{Api, Client, Session};
+use crate::client::{CallResult, redemption_form, refresh_form};
 use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::dial::{Trust, loopback};
 use crate::modes::live::{Cluster, Layout, proc};
-use crate::modes::{CallResult, redemption_form, refresh_form};
 use crate::plan::action::{Auth, Authorize, CreateClient};
 
 /// The number of users, each with one connection. A single user would be signed out after 16,384 codes.

@@ -16,8 +16,8 @@ use serde_json::json;
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
 use super::tokens::{LoadTarget, LoadTotals, launch_bare};
-use crate::modes::client::http::{HttpRequest, Reply};
-use crate::modes::live::api::Api;
+use crate::client::api::Api;
+use crate::client::http::{HttpRequest, Reply};
 use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::{Cluster, Layout};
 

@@ -8,9 +8,9 @@ use anyhow::{Context, Result, bail};
 
 use super::figure::Figure;
 use super::{BenchConfig, consenting_request, replication, run_concurrently};
-use crate::modes::live::api::{Api, Client, GossipStats, Session};
+use crate::client::api::{Api, Client, GossipStats, Session};
+use crate::client::{CallResult, redemption_form, refresh_form};
 use crate::modes::live::{Cluster, Layout, proc};
-use crate::modes::{CallResult, redemption_form, refresh_form};
 use crate::numbers::quantile;
 use crate::plan::action::{Auth, CreateClient};
 use crate::report::print_note;

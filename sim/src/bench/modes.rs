@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use super::figure::{Figure, Goal};
+use crate::generators::{generate_busy_for, generate_for};
 use crate::modes::live::proc;
 use crate::modes::{core_mode, turmoil_mode};
-use crate::plan::{generate_busy_for, generate_for};
 
 /// The cluster size for which core mode has goals.
 const CORE_GOAL_NODES: usize = 5;

@@ -13,9 +13,9 @@ use tokio::task::JoinSet;
 
 use super::figure::{Figure, Goal};
 use super::{BenchConfig, consenting_request, run_concurrently};
-use crate::modes::live::api::{Api, Session};
+use crate::client::api::{Api, Session};
+use crate::client::http::HttpRequest;
 use crate::modes::live::cluster::{PASSWORD, USER};
-use crate::modes::live::http::HttpRequest;
 use crate::modes::live::{Cluster, Layout, proc};
 use crate::numbers::quantile;
 use crate::plan::action::{Auth, CreateClient};

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 
 use super::figure::{Figure, Goal};
 use super::run_concurrently;
-use crate::modes::live::api::{Api, GossipStats, Session};
+use crate::client::api::{Api, GossipStats, Session};
 use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::{Cluster, proc};
 use crate::numbers::quantile;

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::figure::{Figure, Goal};
 use super::{BenchConfig, load};
-use crate::modes::live::api::{Api, Client, basic};
+use crate::client::api::{Api, Client, basic};
 use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::dial::{Trust, loopback};
 use crate::modes::live::process::Process;

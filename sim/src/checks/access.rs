@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use super::log::LoggedGrant;
 use super::{CallLog, Check, FinalState, Result, RunEnd, bail};
-use crate::modes::client::api::Client;
-use crate::modes::{Call, CallResult, Session};
+use crate::client::api::{Client, Session};
+use crate::client::{Call, CallResult};
 use crate::plan::{Plan, StepAction};
 
 /// A call may still be under way this long after its step began.

@@ -14,7 +14,7 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
 use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, bail, ensure};
-use crate::modes::{Call, CallResult};
+use crate::client::{Call, CallResult};
 use crate::plan::{CodePolicy, Plan, Step, StepAction};
 
 /// Availability is checked for codes up to this age, which is well within their documented lifetime.

@@ -9,7 +9,7 @@ use serde_json::Value;
 use symbolon_core::state::Client;
 
 use super::{CallLog, Check, Context, KindSet, LoggedCall, Moment, Observation, Result, RunEnd, bail};
-use crate::modes::Call;
+use crate::client::Call;
 
 #[derive(Default)]
 pub(super) struct BackchannelLogoutCheck {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use super::log::LoggedGrant;
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
-use crate::modes::{Call, CallResult};
+use crate::client::{Call, CallResult};
 use crate::plan::CodePolicy;
 
 #[derive(Default)]

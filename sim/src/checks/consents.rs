@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::disruptions::keeps_access;
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
-use crate::modes::Call;
+use crate::client::Call;
 use crate::plan::action::Authorize;
 use crate::plan::{Plan, Step, StepAction};
 

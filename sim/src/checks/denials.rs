@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use symbolon_core::state::status;
 
 use super::{CallLog, Check, Result, RunEnd, bail};
-use crate::modes::Call;
+use crate::client::Call;
 
 pub(super) struct DeletedClientCheck;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use super::disruptions::is_undisturbed;
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
-use crate::modes::client::api::Client;
-use crate::modes::{Call, CallResult, DeviceCall, poll_form};
+use crate::client::api::Client;
+use crate::client::{Call, CallResult, DeviceCall, poll_form};
 use crate::plan::{Plan, StepAction};
 
 pub(super) struct DeviceGrantCheck;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use foldhash::fast::FixedState;
 use symbolon_core::crdt::{Cell, Dot, Hlc, Op, ReplicaId};
+use symbolon_core::state::{CellId, Value};
 
 use super::{Check, KindSet, Moment, Observation, Result, bail, ensure};
-use crate::history::names;
-use symbolon_core::state::{CellId, Value};
+use crate::model;
 
 #[derive(Default)]
 pub(super) struct UniqueDotCheck {
@@ -63,7 +63,7 @@ impl Check for UniqueDotCheck {
                     for op in cell.ops() {
                         let known = self.ops.entry(op.dot).or_insert_with(|| (key.clone(), op.hlc));
                         if (&known.0, known.1) != (key, op.hlc) {
-                            let (one, other) = (names::cell(&known.0), names::cell(key));
+                            let (one, other) = (model::names::cell(&known.0), model::names::cell(key));
                             bail!("{} identifies two changes: one to {one} and one to {other}", op.dot);
                         }
                     }

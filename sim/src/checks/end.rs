@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use symbolon_core::crypto::Crypto;
-use symbolon_core::login::{OpenSession, ReadLink};
+use symbolon_core::login::{self, OpenSession, ReadLink};
 use symbolon_core::oauth::{Authorization, Authorize, IssueToken};
 use symbolon_core::request::{Context, Outcome, Question, WorkResults, try_from_view};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::MintedToken;
-use crate::modes::client::api::Client;
-use crate::modes::{PasswordLink, Session, authorization_query, client_request, code_in};
+use crate::client::api::{Client, Session};
+use crate::client::{PasswordLink, authorization_query, client_request, code_in};
 use crate::plan::Plan;
+use crate::scripts::jobs;
 
 pub struct RunEnd<'a> {
     pub at_ms: u64,
@@ -106,5 +107,25 @@ impl FinalState<'_> {
     /// Whether this node would answer this token request of the client with tokens.
     pub fn gives_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> bool {
         matches!(self.decide(&IssueToken(client_request(client, form))), Outcome::Done { answer: Ok(_), .. })
+    }
+}
+
+impl PasswordLink {
+    /// Whether a node would accept this link for setting a password without a second factor.
+    pub fn sets_password(&self, state: &View, now: Now, crypto: &Crypto) -> bool {
+        let question = login::UseLink {
+            link: self.value.clone().into(),
+            user: self.user.clone(),
+            session: None,
+            password: "arbitrary test password".to_owned().into(),
+        };
+        let mut known = WorkResults::default();
+        loop {
+            match question.decide(&Context { state, known: &known, now, crypto }) {
+                Outcome::Done { answer, .. } => return answer.is_ok(),
+                Outcome::Missing(..) => return false,
+                Outcome::Work(work) => known.learn(jobs::work(work)),
+            }
+        }
     }
 }

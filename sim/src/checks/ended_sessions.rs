@@ -2,7 +2,7 @@
 //! obtained with it. Only apps with `offline_access` may continue to refresh.
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, bail};
-use crate::modes::{Call, CallResult};
+use crate::client::{Call, CallResult};
 
 pub(super) struct EndedSessions;
 

@@ -9,7 +9,7 @@ use symbolon_core::crdt::{MAX_SEQ, NodeId, ReplicaId};
 use symbolon_core::state::{EntryId, StatementKind, View};
 
 use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, RunEnd, bail, ensure};
-use crate::modes::Call;
+use crate::client::Call;
 
 /// A token that a node issued before it learned of its expulsion may be on its way to the caller for this long.
 const IN_FLIGHT_GRACE_MS: u64 = 3_000;

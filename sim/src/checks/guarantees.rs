@@ -3,7 +3,7 @@
 //! reports their failures; see [`crate::scripts`].
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, bail};
-use crate::modes::CallResult;
+use crate::client::CallResult;
 
 pub(super) struct GuaranteeCheck;
 

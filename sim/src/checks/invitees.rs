@@ -8,7 +8,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{EntryId, Roster, StatementKind};
 
 use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, ensure};
-use crate::modes::Call;
+use crate::client::Call;
 
 #[derive(Default)]
 pub(super) struct Invitees {

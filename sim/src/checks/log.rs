@@ -8,8 +8,8 @@ use symbolon_core::oauth::UserInfo;
 use symbolon_core::request::try_from_view;
 
 use super::{FinalState, Moment, RunEnd};
-use crate::modes::client::api::Client;
-use crate::modes::{Call, CallResult, PasswordLink, PasswordLinkCall, Session, refresh_form};
+use crate::client::api::{Client, Session};
+use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall, refresh_form};
 use crate::plan::action::Authorize;
 
 /// The calls that succeeded so far.

@@ -7,7 +7,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{EntryId, StatementKind};
 
 use super::{CallLog, Check, FinalState, KindSet, LoggedCall, Moment, Observation, Result, RunEnd, bail, ensure};
-use crate::modes::Call;
+use crate::client::Call;
 
 #[derive(Default)]
 pub(super) struct ExpulsionCheck {

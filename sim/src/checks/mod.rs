@@ -51,9 +51,7 @@ mod verdicts;
 mod wrapping;
 
 use anyhow::{Context, Error, Result, anyhow, bail, ensure};
-
-use crate::modes::Call;
-use crate::plan::{KeyedRng, Plan};
+pub use symbolon_engine::Failure;
 
 pub use convergence::{describe_differences, same_entries};
 pub use end::{FinalState, IdleTraffic, RunEnd};
@@ -63,8 +61,10 @@ pub use observation::{
     Detectability, DiskContinuity, ForgedChange, LinkSecretState, MintedToken, Moment, Observation, PeerChannel,
     RecoveryStep,
 };
-pub use symbolon_engine::Failure;
 pub(crate) use verdicts::is_missing_changes;
+
+use crate::client::Call;
+use crate::plan::{KeyedRng, Plan};
 
 /// One invariant. Each method fails with a description of what is wrong.
 pub trait Check {

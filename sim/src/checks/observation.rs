@@ -7,8 +7,8 @@ use symbolon_core::replica::{CallId, Fact, Row};
 use symbolon_core::state::{CellId, EntryId, View};
 use symbolon_core::time::Wall;
 
+use crate::client::{Call, CallResult};
 use crate::model::Batch;
-use crate::modes::{Call, CallResult};
 use crate::plan::Plan;
 
 /// The time and the node of an observation.

@@ -9,8 +9,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::disruptions::keeps_access;
 use super::{CallLog, Check, FinalState, Result, RunEnd, bail};
-use crate::modes::client::api::Client;
-use crate::modes::{Call, CallResult, refresh_form};
+use crate::client::api::Client;
+use crate::client::{Call, CallResult, refresh_form};
 use crate::plan::{Plan, StepAction};
 
 pub(super) struct RefreshRotationCheck;

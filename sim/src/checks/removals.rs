@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::{CallLog, Check, Result, RunEnd, bail};
-use crate::history::names;
+use crate::model;
 
 /// A removed cell may stay this long past the removal horizon: nodes look for such cells every two seconds, and then
 /// write to the disk.
@@ -23,7 +23,7 @@ impl Check for TombstoneCheck {
                     !cell.is_live() && cell.touched().wall().after(horizon) < state.wall.after(since)
                 });
             if let Some((key, cell)) = left {
-                let (here, key) = (end.name(state.node), names::cell(key));
+                let (here, key) = (end.name(state.node), model::names::cell(key));
                 let for_ms = state.wall.after(since).distance(cell.touched().wall()).as_millis();
                 bail!("{here} still stores the tombstone for {key}, which was removed {for_ms} ms ago");
             }

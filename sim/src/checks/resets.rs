@@ -2,7 +2,7 @@
 //! tokens of apps.
 
 use super::{CallLog, Check, FinalState, LoggedCall, Result, RunEnd, bail};
-use crate::modes::{Call, CallResult, refresh_form};
+use crate::client::{Call, CallResult, refresh_form};
 
 pub(super) struct PasswordResetCheck;
 

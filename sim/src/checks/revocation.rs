@@ -7,7 +7,7 @@ use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::state::{EntryId, EntryKind};
 
 use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail};
-use crate::modes::Call;
+use crate::client::Call;
 use crate::plan::{Start, StepAction};
 
 #[derive(Default)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use symbolon_core::state::{EntryId, EntryKind, Statement};
 
 use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, ensure};
-use crate::modes::Call;
+use crate::client::Call;
 
 #[derive(Default)]
 pub(super) struct RevokedInvitations {

@@ -2,7 +2,7 @@
 //! later enabled again. It is also invalid once the administrator who created it has been disabled or deleted.
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
-use crate::modes::{Call, CallResult, PasswordLink, PasswordLinkCall};
+use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall};
 use crate::plan::{Plan, StepAction};
 
 pub(super) struct RevokedLinkCheck;

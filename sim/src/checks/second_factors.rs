@@ -1,7 +1,7 @@
 //! If an account has a second factor, a link alone is not enough to set its password.
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
-use crate::modes::{Call, CallResult, PasswordLinkCall};
+use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::plan::{Plan, StepAction};
 
 pub(super) struct SecondFactors;

@@ -5,8 +5,9 @@
 use symbolon_core::testkit::PASSWORD;
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
-use crate::modes::simulated::FILE_PASSWORD;
-use crate::modes::{Call, CallResult, Session};
+use crate::client::api::Session;
+use crate::client::{Call, CallResult};
+use crate::environment::FILE_PASSWORD;
 use crate::plan::{Plan, StepAction};
 
 pub(super) struct SessionCheck;

@@ -3,7 +3,7 @@
 
 use super::disruptions::{has_no_disruptions, link_owner, session_user};
 use super::{CallLog, Check, LoggedCall, Result, RunEnd, bail};
-use crate::modes::{Call, CallResult, PasswordLinkCall};
+use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::plan::{Plan, StepAction};
 
 pub(super) struct ValidLinkCheck;

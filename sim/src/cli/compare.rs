@@ -10,8 +10,8 @@ use clap::Args;
 use symbolon_engine::seed_runner::{Seeds, resolve_names};
 
 use super::CommandStatus;
+use crate::generators::generate_race_free;
 use crate::modes::{core_mode, turmoil_mode};
-use crate::plan::generate_race_free;
 use crate::report::out;
 use crate::simulation::SimulationMode;
 

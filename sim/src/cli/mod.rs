@@ -20,7 +20,7 @@ use symbolon_engine::cli::{
     Determinism, Explain, ExportHistory, Fuzz, Merge, Replay, Search, Shrink, Steps, Timeline, Traces, exit,
 };
 
-use crate::modes::core_mode::ActiveMutant;
+use crate::active_mutant::ActiveMutant;
 use crate::simulation::{Simulation, SimulationMode};
 
 /// Runs plans against clusters of Symbolon nodes, real or simulated, and measures them.

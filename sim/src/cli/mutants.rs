@@ -16,7 +16,7 @@ use symbolon_engine::cli::{ShrinkOptions, UsageError};
 use symbolon_engine::seed_runner::{command, quietly, resolve_names};
 
 use super::CommandStatus;
-use crate::modes::core_mode::ActiveMutant;
+use crate::active_mutant::ActiveMutant;
 use crate::mutant_search::Detection;
 use crate::mutants::{self, CATALOGUE, CatalogueEntry};
 use crate::report::out;

@@ -13,12 +13,13 @@ use symbolon_engine::report::skipped;
 use symbolon_engine::seed_runner::{replay_file, resolve_names};
 
 use super::CommandStatus;
-use crate::modes::core_mode::ActiveMutant;
+use crate::active_mutant::ActiveMutant;
 use crate::modes::live::Ports;
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::numbers::milliseconds;
 use crate::plan::Plan;
 use crate::report::{ActRecord, FailureRecord, RunReport, Screen, SimulationRecord, out};
+use crate::runner::phases;
 use crate::simulation;
 
 /// The plan to run, and where.
@@ -133,7 +134,7 @@ fn run_simulated(
     Ok(if record.pass { CommandStatus::Well } else { CommandStatus::Badly })
 }
 
-fn summary(plan: &Plan, verdict: &core_mode::Verdict) -> SimulationRecord {
+fn summary(plan: &Plan, verdict: &phases::Verdict) -> SimulationRecord {
     let failed = verdict.failure.as_ref().map(|failure| FailureRecord {
         check: failure.check,
         at_ms: failure.at_ms,

@@ -8,8 +8,8 @@ use clap::Args;
 use symbolon_engine::cli::CommandStatus;
 use symbolon_engine::seed_runner::Seeds;
 
+use crate::generators::generate;
 use crate::modes::core_mode;
-use crate::plan::generate;
 use crate::report::out;
 
 /// The seeds to run.

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use symbolon_engine::search::{Outline, fingerprint};
 
 use crate::checks::scans_frames;
-use crate::plan::action::{ActionKind, NameRef};
+use crate::plan::action::ActionKind;
 use crate::plan::{LinkSetting, NodeSelector, Plan, Step, StepAction};
+use crate::runner::actions::NameRef;
 
 /// A step is paired with this many earlier steps on the same object.
 const PAIRED: usize = 3;

@@ -11,7 +11,7 @@ use symbolon_engine::Verdict;
 use symbolon_engine::search::{Exploration, fingerprint};
 
 use crate::checks::{CallLog, Check, KindSet, LoggedCall, Moment, Observation};
-use crate::modes::{Call, CallResult};
+use crate::client::{Call, CallResult};
 use crate::plan::Plan;
 
 /// A node counts as just restarted for this long.

@@ -4,54 +4,14 @@
 use std::collections::BTreeMap;
 
 use symbolon_core::state::{
-    Authenticator, COLLECTIONS, CellId, Client, ClientSecret, Collection, CollectionValue, Credential, FactorResets,
-    FormerSubjects, Group, ImportedPassword, ImportedSecret, KeyStage, Membership, PasskeyHandle, Profile,
-    RecoveryCodes, Scope, Sub, SubjectOwner, TotpKey, UsersFileMarker, View, WrappingKeyMeta, status,
+    Authenticator, CellId, CollectionValue, Credential, FactorResets, FormerSubjects, ImportedPassword, KeyStage,
+    Membership, Profile, RecoveryCodes, Sub, TotpKey, UsersFileMarker, View, status,
 };
 
 use super::Index;
 
 /// The name of something in the plan, such as `client shop`, `token t1` or `key k1 of n2`.
 pub type Subject = String;
-
-/// A description of a cell. It contains an id, which [`NameTable::translate`] replaces by a name if there is one.
-pub fn cell(key: &CellId) -> String {
-    let id = &key.id;
-    match key.collection {
-        Client::COLLECTION => format!("the profile of {id}"),
-        ClientSecret::COLLECTION => format!("the secret of {id}"),
-        status::CLIENTS | status::KEYS => format!("the status of {id}"),
-        Scope::COLLECTION => format!("scope {id}"),
-        WrappingKeyMeta::COLLECTION => id.to_string(),
-        Profile::COLLECTION => format!("the profile of user {id}"),
-        Sub::COLLECTION => format!("the identifier of user {id}"),
-        Credential::COLLECTION => format!("the password of user {id}"),
-        ImportedPassword::COLLECTION => format!("the imported password hash of user {id}"),
-        ImportedSecret::COLLECTION => format!("the imported secret hash of {id}"),
-        status::USERS => format!("the status of user {id}"),
-        Authenticator::COLLECTION => format!("the authenticator app of user {id}"),
-        RecoveryCodes::COLLECTION => format!("the recovery codes of user {id}"),
-        TotpKey::COLLECTION => format!("the imported TOTP key of user {id}"),
-        PasskeyHandle::COLLECTION => "the user handle of an imported passkey".into(),
-        FormerSubjects::COLLECTION => format!("the former subjects of user {id}"),
-        SubjectOwner::COLLECTION => "the owner of a subject".into(),
-        status::APP_PASSWORDS => format!("the app password revocations of {id}"),
-        UsersFileMarker::COLLECTION => format!("the identity source of user {id}"),
-        symbolon_core::state::ImportMarker::COLLECTION => format!("import marker {id}"),
-        Group::COLLECTION => format!("group {id}"),
-        symbolon_core::state::Ownership::COLLECTION => format!("the ownership of {}", id.replace('\u{1f}', " by ")),
-        symbolon_core::state::AppliedMark::COLLECTION => "the mark of an applied restriction".to_owned(),
-        Membership::COLLECTION => {
-            let (user, group) = Membership::parse(id).unwrap_or((id, ""));
-            format!("the membership of user {user} in {group}")
-        }
-        other => format!("cell {id} in {}", collection(other)),
-    }
-}
-
-pub(crate) fn collection(collection: Collection) -> &'static str {
-    COLLECTIONS.iter().find(|kind| kind.collection == collection).map_or("an unknown collection", |kind| kind.name)
-}
 
 /// Describes a cell whose values differ in two views. A difference that replication lag cannot explain is preferred.
 pub(crate) fn differing_cell(one: &View, other: &View) -> Option<String> {
@@ -229,3 +189,5 @@ impl NameTable {
 // Released names.
 #[doc(hidden)]
 pub use self::NameTable as Glossary;
+#[doc(hidden)]
+pub use crate::model::names::cell;

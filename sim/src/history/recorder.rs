@@ -133,9 +133,9 @@ impl Recorder {
     }
 
     /// Records a step of the plan, and its subjects. Writes are attributed to this step until something else happens.
-    pub fn step(&mut self, node: Option<usize>, verb: &StepAction, about: &[String]) {
+    pub(crate) fn begin_step(&mut self, node: Option<usize>, verb: &StepAction, title: String, about: &[String]) {
         let about = about.iter().map(|name| self.names.subject(name)).collect();
-        let (title, fault, asked) = (verb.title(), verb.is_fault(), verb.can_be_refused());
+        let (fault, asked) = (verb.is_fault(), verb.can_be_refused());
         self.step = asked.then_some(self.writer.history.entries.len());
         self.last_request = self.step.or(self.last_request);
         // An operation can make several writes and still be refused, so only its result gets its title.

@@ -4,11 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use symbolon_core::state::{Client, ClientAuthMethod, CollectionInfo, Profile, View};
-
-use crate::modes::Run;
-use crate::modes::snapshot::ViewSnapshot;
-use crate::plan::StepAction;
+use symbolon_core::state::ClientAuthMethod;
 
 /// The result of a run in the names of the plan: the final state, and the results of introspections during the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,40 +65,6 @@ pub struct LogicalClient {
 }
 
 impl LogicalState {
-    /// Describes the state of a node: all users and plain collections, and those clients, tokens and sessions that the
-    /// plan names.
-    pub fn of(stand: &ViewSnapshot<'_>, run: &Run) -> LogicalState {
-        let mut state = LogicalState::default();
-        for step in run.plan.steps() {
-            match &step.verb {
-                StepAction::CreateClient(create) => {
-                    let client =
-                        run.names.client(&create.client).and_then(|client| stand.view.get::<Client>(&client.id));
-                    let client = client.map(|client| LogicalClient {
-                        name: client.name.clone(),
-                        auth: client.auth_method,
-                        scopes: client.scopes.iter().map(ToString::to_string).collect(),
-                    });
-                    state.clients.insert(create.client.clone(), client);
-                }
-                StepAction::Token(token) => {
-                    let valid = run.token(&token.token).map(|token| stand.accepts(token));
-                    state.tokens.insert(token.token.clone(), valid);
-                }
-                StepAction::Login(login) => {
-                    if let Some(name) = &login.name {
-                        let alive = run.names.sessions.get(name).map(|session| stand.accepts_session(session));
-                        state.sessions.insert(name.clone(), alive);
-                    }
-                }
-                _ => {}
-            }
-        }
-        state.users = users(stand.view);
-        state.plain = crud_values(stand.view);
-        state
-    }
-
     /// The first difference between two states, in a few words; `None` if there is none.
     pub fn difference(&self, other: &LogicalState) -> Option<String> {
         let LogicalState { clients, users, plain, tokens, sessions } = self;
@@ -136,27 +98,6 @@ impl fmt::Display for LogicalOutcome {
             write!(f, "{token} at n{} {}; ", node + 1, is(*active))
         })
     }
-}
-
-fn users(view: &View) -> BTreeMap<String, String> {
-    let is = |name: &str| {
-        let user = view.user(name)?;
-        let status = if user.is_disabled { "disabled" } else { "enabled" };
-        let groups: Vec<&str> = view.groups_of(name).collect();
-        Some((name.to_owned(), format!("{status} {}", groups.join(","))))
-    };
-    view.all::<Profile>("").filter_map(|(name, _)| is(name)).collect()
-}
-
-fn crud_values(view: &View) -> BTreeMap<String, String> {
-    let mut members = BTreeMap::new();
-    for (kind, plain) in CollectionInfo::plain() {
-        for id in view.ids(kind.collection, "") {
-            let fields = view.value(kind.collection, id).map(plain.render);
-            members.insert(format!("{}/{id}", kind.name), fields.unwrap_or_default().to_string());
-        }
-    }
-    members
 }
 
 fn first_difference<T: PartialEq + std::fmt::Debug>(

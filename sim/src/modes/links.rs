@@ -4,9 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::plan::FaultProfile;
 
-/// A list of directed links, each as the indices of its sender and its receiver.
-pub type Links = Vec<(usize, usize)>;
-
 /// Links of limited bandwidth, each with the time until which it is busy.
 #[derive(Default)]
 pub struct LinkQueues(BTreeMap<(usize, usize), u64>);

@@ -2,8 +2,8 @@
 
 use symbolon_engine::faults::MessageRates;
 
-use crate::plan::action::flip_bit;
 use crate::plan::{FaultProfile, KeyedRng};
+use crate::runner::actions::flip_bit;
 
 /// The delay and the faults that were drawn for one message.
 pub struct MessageFaults {

@@ -1,49 +1,16 @@
 //! The modes in which a plan can run: core mode simulates bare replicas, turmoil mode runs production nodes on a
 //! simulated network, and live mode runs real processes.
 
-pub mod byzantine;
-mod calls;
-pub mod client;
 pub mod core_mode;
 mod links;
 pub mod live;
 mod message_faults;
-mod mutant;
-mod names;
-mod nodes;
-mod outages;
-pub(crate) mod runner;
 pub mod simulated;
-pub mod snapshot;
 pub mod turmoil_mode;
 
-pub use calls::{
-    ADMINS, AdminRequest, BACKCHANNEL_URI, CALLBACK, Call, CallResult, StepRequest, authorization_query,
-    client_request, code_in, redemption_form, refresh_form,
-};
-pub use client::api::Session;
-pub use links::Links;
-pub use names::{Issued, NameBindings};
-pub use nodes::Nodes;
-pub use runner::{Run, SimulatedCluster};
 pub use symbolon_engine::Step;
 
-#[doc(hidden)]
-pub use self::{core_mode as quick, turmoil_mode as whole};
-pub use crate::plan::action::{DeviceCall, PasswordLink, PasswordLinkCall, poll_form};
 use crate::plan::{Plan, PlanItem, StepAction};
-
-/// The result of one act of a plan, with times of the simulated clock.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ActResult {
-    /// The index of the act in the plan.
-    pub act: usize,
-    /// When the act began, in true time.
-    pub began_ms: u64,
-    pub ended_ms: u64,
-    /// The result of the act in words, or its error.
-    pub saw: Result<String, String>,
-}
 
 /// The reason why a mode cannot run a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,9 +39,21 @@ fn first_unsupported(plan: &Plan, mode: &str, supports: impl Fn(&StepAction) -> 
 
 // Released names.
 #[doc(hidden)]
-pub use self::{
-    ActResult as Done, AdminRequest as Order, BACKCHANNEL_URI as LISTENER, CallResult as Heard,
-    NameBindings as Names, SimulatedCluster as Stage, StepRequest as Ask, UnsupportedPlan as Cannot,
-    byzantine as lies, client_request as present, poll_form as polling, redemption_form as redemption,
-    refresh_form as refreshing, snapshot as look,
+pub use self::{UnsupportedPlan as Cannot, core_mode as quick, turmoil_mode as whole};
+#[doc(hidden)]
+pub use crate::client;
+#[doc(hidden)]
+pub use crate::client::api::Session;
+#[doc(hidden)]
+pub use crate::client::{
+    ADMINS, AdminRequest as Order, BACKCHANNEL_URI as LISTENER, CALLBACK, Call, CallResult as Heard, DeviceCall,
+    PasswordLink, PasswordLinkCall, authorization_query, client_request as present, code_in, poll_form as polling,
+    redemption_form as redemption, refresh_form as refreshing,
+};
+#[doc(hidden)]
+pub use crate::runner::ActResult as Done;
+#[doc(hidden)]
+pub use crate::runner::{
+    Issued, Links, NameBindings as Names, Nodes, Run, SimulatedCluster as Stage, StepRequest as Ask,
+    byzantine as lies, snapshot as look,
 };

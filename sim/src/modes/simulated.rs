@@ -5,32 +5,20 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use sha2::{Digest, Sha256};
 use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{RecoveredRows, Row, Table};
-use symbolon_core::request::{Work, WorkResult};
 use symbolon_core::state::{COLLECTIONS, Capability, EntryKind, RESTRICTIONS, Release, Statement, StatementKind};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
 use symbolon_engine::faults::{self, Backups};
 
-use super::names::NameBindings;
+pub use crate::environment::{EPOCH_MS, FILE_PASSWORD, FILE_USER};
 use crate::plan::{ClockError, KeyedRng, Plan, StepAction};
+use crate::runner::NameBindings;
 use crate::{scripts, workload};
-
-/// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
-/// faults are injected, so that some clocks are stepped across them.
-pub const EPOCH_MS: u64 = 1_800_000_015_000;
-
-/// A second user of the users file, who can be deleted. The file contains them only if a step revokes their access.
-pub const FILE_USER: &str = "file-user";
-/// The password of [`FILE_USER`] in the users file.
-pub const FILE_PASSWORD: &str = "first password";
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
 pub fn config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
@@ -117,42 +105,6 @@ pub fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Conf
         Arc::make_mut(&mut config).cluster_key = None;
     }
     config
-}
-
-/// The prefix of the foreign hashes that scripts import.
-const SALTED_SHA256: &str = "{SSHA256}";
-
-fn matches_salted_sha256(password: &str, hash: &str) -> bool {
-    let bytes = STANDARD.decode(hash.trim_start_matches(SALTED_SHA256)).unwrap_or_default();
-    let Some((digest, salt)) = bytes.split_at_checked(Sha256::output_size()) else { return false };
-    Sha256::new().chain_update(password).chain_update(salt).finalize().as_slice() == digest
-}
-
-/// Runs a blocking job synchronously. Directory lookups go to the scripts' simulated directory.
-pub fn work(work: Work) -> WorkResult {
-    match work {
-        Work::AskDirectory(query) => WorkResult::Attested(scripts::directory(&query)),
-        Work::Fetch { address, .. } => {
-            WorkResult::Fetched { text: scripts::client_document(&address), address, is_fresh: true }
-        }
-        Work::Call(call) => {
-            WorkResult::Called { text: workload::provider_response(&call), address: call.address, is_new: true }
-        }
-        // Imported hashes are real, because the node refuses any other.
-        Work::VerifyPassword { password, hash } if hash.starts_with(SALTED_SHA256) => {
-            WorkResult::Verified { matches: matches_salted_sha256(&password, &hash), hash }
-        }
-        other => testkit::work(other),
-    }
-}
-
-/// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
-pub fn bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
-    let mut bytes = [0; N];
-    for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
-        piece.copy_from_slice(&rng.at(at as u64).word().to_le_bytes());
-    }
-    bytes
 }
 
 /// The clocks of a node: an exact monotonic clock, and a wall clock that may be wrong. It dereferences to the latter.
@@ -300,3 +252,7 @@ impl DiskContents {
 // Released names.
 #[doc(hidden)]
 pub use self::{DiskContents as Stored, install_cluster_key as found};
+#[doc(hidden)]
+pub use crate::environment::bytes;
+#[doc(hidden)]
+pub use crate::scripts::jobs::work;

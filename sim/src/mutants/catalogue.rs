@@ -9,7 +9,7 @@ use super::{
     api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, imports,
     invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings, storage,
 };
-use crate::modes::core_mode::ActiveMutant::{self, Core};
+use crate::active_mutant::ActiveMutant::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,
@@ -167,9 +167,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("caller-forgotten", Core(CallerForgotten), BySeeds(0))
         .does("A request gets no response if the peers queried for a missing key or client do not have it.")
         .breaks("design: the state machine"),
-    bug("part-counts-as-answer", Core(PartCountsAsAnswer), ByPlan(plan!("regressions/consent-revoked-after-partial-delta")))
-        .does("A partial delta from a peer is treated as its complete response.")
-        .breaks("design: the state machine"),
+    bug(
+        "part-counts-as-answer",
+        Core(PartCountsAsAnswer),
+        ByPlan(plan!("regressions/consent-revoked-after-partial-delta")),
+    )
+    .does("A partial delta from a peer is treated as its complete response.")
+    .breaks("design: the state machine"),
     bug("signature-unchecked", Core(SignatureUnchecked), BySeeds(8))
         .does("A frame is accepted without verifying its signature.")
         .breaks("RFC 5652, section 5.6"),
@@ -486,9 +490,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("expelled-inviter-trusted", Core(ExpelledInviterTrusted), BySeeds(8))
         .does("Nodes that an expelled node invited remain members.")
         .breaks("guarantee: nodes invited by an expelled node lose their membership"),
-    bug("expulsion-forgotten", Core(ExpulsionForgotten), ByPlan(plan!("regressions/expulsion-survives-database-loss")))
-        .does("Expulsions are stored only in the database, not next to the node's identity.")
-        .breaks("guarantee: members reject an expelled node even after losing their database"),
+    bug(
+        "expulsion-forgotten",
+        Core(ExpulsionForgotten),
+        ByPlan(plan!("regressions/expulsion-survives-database-loss")),
+    )
+    .does("Expulsions are stored only in the database, not next to the node's identity.")
+    .breaks("guarantee: members reject an expelled node even after losing their database"),
     bug("lost-key-missed", Core(LostKeyMissed), BySeeds(3))
         .does("A member that has lost its cluster key file continues to trust all nodes.")
         .breaks("guarantee: a node that loses its trust file fails closed"),

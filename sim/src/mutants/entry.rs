@@ -1,6 +1,6 @@
 //! The catalogue entry of a mutant, including the run in which a check detects it.
 
-use crate::modes::core_mode::ActiveMutant;
+use crate::active_mutant::ActiveMutant;
 use crate::plan::Plan;
 
 /// The description of one mutant.

@@ -4,7 +4,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, DirectedScenario, bug};
-use crate::modes::core_mode::ActiveMutant::Core;
+use crate::active_mutant::ActiveMutant::Core;
 
 const USED_UP_SCENARIO: &DirectedScenario = plan!("regressions/invitation-used-up");
 const ENDED_SCENARIO: &DirectedScenario = plan!("regressions/invitation-ended");

@@ -37,7 +37,7 @@ mod workload;
 
 use std::str::FromStr;
 
-use crate::modes::core_mode::ActiveMutant;
+use crate::active_mutant::ActiveMutant;
 
 pub use catalogue::CATALOGUE;
 pub use entry::{CatalogueEntry, DetectionMethod, DirectedScenario};

@@ -4,7 +4,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
-use crate::modes::core_mode::ActiveMutant::Core;
+use crate::active_mutant::ActiveMutant::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("password-policy-ignored", Core(PasswordPolicyIgnored), InWhole(plan!("regressions/two-factor-policy")))

@@ -4,7 +4,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::{ByPlan, BySeeds, ByTurmoilSeeds};
 use super::entry::{CatalogueEntry, bug};
-use crate::modes::core_mode::ActiveMutant::Core;
+use crate::active_mutant::ActiveMutant::Core;
 
 const AVAILABILITY: &str = "guarantee: a node serves exactly when it does not know that it is missing changes";
 const REVOCATION: &str = "guarantee: an event revokes exactly the documented credentials, permanently";

@@ -95,7 +95,7 @@ impl Default for FaultProfile {
 
 impl FaultProfile {
     /// The first mistake in these values, if there is one, after the dotted path of its key.
-    pub(super) fn problem(&self) -> Option<(String, String)> {
+    pub(crate) fn problem(&self) -> Option<(String, String)> {
         let rates = [
             ("slow.permille", self.slow.permille),
             ("lost-requests", self.lost_requests),

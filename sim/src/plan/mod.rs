@@ -7,68 +7,31 @@
 //! "shop"`), which the run maps to the real object.
 
 pub mod action;
-mod branch;
-mod candidates;
-mod client_load;
-mod codes;
-mod dependencies;
 mod expect;
 mod fault_profile;
-mod fault_schedule;
-mod full_disk;
-mod generate;
 mod hints;
-mod membership;
-mod mixed;
-mod names;
-mod oauth_flows;
-mod outages;
-mod password_links;
+pub(crate) mod names;
 pub mod patterns;
-mod race_free;
-mod read;
-mod recovery;
-mod replica_links;
-mod scripted;
-mod scripted_http;
+pub(crate) mod read;
 mod settings;
-mod shrink;
 mod step;
-mod summary;
-mod validate;
-mod workload;
 mod write;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 
 pub use action::StepAction;
-pub use branch::branch;
-pub use candidates::generate_candidate;
-pub use client_load::{generate_busy, generate_busy_for};
-pub use codes::generate_codes;
 pub use expect::{
     ClientExpectation, Expect, Presence, ScopeExpectation, SessionExpectation, SessionLiveness, TokenActivity,
     TokenExpectation,
 };
-#[doc(hidden)]
-pub use fault_profile::FaultProfile as Weather;
 pub use fault_profile::{ClockError, FaultProfile, Range, SlowMessages};
-pub use generate::{generate, generate_for};
-pub(crate) use mixed::generate_admin_race;
-pub use mixed::{generate_mixed, generate_race};
 pub use names::{IntrospectingClient, NodeSelector};
-pub use race_free::generate_race_free;
 pub use read::PlanError;
-pub(crate) use recovery::generate_recoveries;
-pub use scripted::{RECONNECT_MS, generate_scripted};
-pub use scripted_http::generate_scripted_http;
 pub use settings::{CallerSettings, CodePolicy, GossipSettings, LinkSetting, TokenSettings};
 pub use step::Step;
-#[doc(hidden)]
-pub use symbolon_engine::Chance;
-pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 
 /// The maximum number of nodes in a plan.
 pub const MAX_NODES: usize = 100;
@@ -78,6 +41,10 @@ pub const MAX_ACTS: usize = 10_000;
 
 /// The version of the plan language. A plan that names a later one is refused.
 pub const VERSION: u32 = 1;
+
+/// Nodes have this long to reach each other after a start or a partition, and may answer 503 until then. A node refuses
+/// frames that are dated before its start, so a peer whose clock is behind has to try again.
+pub const RECONNECT_MS: u64 = 15_000;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -220,17 +187,6 @@ impl Plan {
         }
     }
 
-    /// Reads and checks a plan. `file` is used only in error messages.
-    ///
-    /// # Errors
-    /// The file, the line, what is wrong there and what would be right.
-    pub fn parse(file: &str, text: &str) -> Result<Plan, PlanError> {
-        let text = symbolon_engine::text::normalize(text);
-        let plan = read::read(file, &text)?;
-        validate::check(file, &text, &plan)?;
-        Ok(plan)
-    }
-
     /// The plan as TOML, which [`Plan::parse`] reads.
     pub fn to_toml(&self) -> String {
         write::write(self)
@@ -338,8 +294,16 @@ pub use self::{
     GossipSettings as Gossip, IntrospectingClient as Vantage, LinkSetting as Link, NodeSelector as On,
     PlanItem as What, RECONNECT_MS as MEET_MS, ScopeExpectation as ScopeIs, SessionExpectation as SessionIs,
     SessionLiveness as Pulse, SlowMessages as Slow, StepAction as Verb, TokenActivity as Activity,
-    TokenExpectation as TokenIs, TokenSettings as Tokens, action as verb, generate as draw,
-    generate_busy as draw_busy, generate_busy_for as draw_busy_for, generate_candidate as draw_candidate,
-    generate_codes as draw_codes, generate_for as draw_for, generate_race_free as draw_orderly,
-    generate_scripted as draw_everyday, generate_scripted_http as draw_everyday_http,
+    TokenExpectation as TokenIs, TokenSettings as Tokens, action as verb,
 };
+#[doc(hidden)]
+pub use crate::generators::{
+    branch, generate as draw, generate_busy as draw_busy, generate_busy_for as draw_busy_for,
+    generate_candidate as draw_candidate, generate_codes as draw_codes, generate_for as draw_for,
+    generate_race_free as draw_orderly, generate_scripted as draw_everyday,
+    generate_scripted_http as draw_everyday_http,
+};
+#[doc(hidden)]
+pub use fault_profile::FaultProfile as Weather;
+#[doc(hidden)]
+pub use symbolon_engine::Chance;

@@ -57,7 +57,7 @@ pub(super) fn numbered(count: usize) -> Vec<String> {
 }
 
 /// The name of the node with this index, unless the plan names its nodes itself.
-pub(super) fn name(index: u64) -> String {
+pub(crate) fn name(index: u64) -> String {
     format!("n{}", index + 1)
 }
 

@@ -3,11 +3,8 @@
 //! In a plan with `patterns = true`, `t*` matches every name that starts with `t`, and `eva|ivo` matches either name. A
 //! run replaces each pattern with a concrete name, and the resulting plan reproduces that run.
 
-use symbolon_engine::RunMode;
-
-use super::{Plan, PlanItem, StepAction};
-use crate::modes::core_mode::{self, ActiveMutant};
-use crate::modes::turmoil_mode;
+use super::StepAction;
+use crate::active_mutant::ActiveMutant;
 
 /// The simulation that a plan was generated for. The names that its patterns resolve to depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,29 +51,6 @@ impl StepAction {
             StepAction::RemoveScope(verb) => vec![("scope", &mut verb.scope)],
             StepAction::Remove(verb) => vec![("member", &mut verb.member)],
             _ => Vec::new(),
-        }
-    }
-}
-
-impl Plan {
-    /// Runs the plan in the simulation of its origin, and replaces every pattern with the name that the run chose.
-    pub fn resolve_patterns(&mut self) {
-        if !self.patterns {
-            return;
-        }
-        let Origin { is_turmoil, planted } = self.origin;
-        let verdict = match is_turmoil {
-            true => turmoil_mode::play(self, planted, RunMode::Plain).verdict,
-            false => core_mode::play(self, planted, RunMode::Plain).0,
-        };
-        self.acts.clone_from(&verdict.plan.acts);
-        self.patterns = false;
-        // A run that fails early leaves its later steps unresolved.
-        for act in &mut self.acts {
-            let PlanItem::Step(step) = &mut act.what else { continue };
-            for (_, name) in step.verb.targets_mut().into_iter().filter(|(_, name)| is_pattern(name)) {
-                *name = unmatched(name);
-            }
         }
     }
 }

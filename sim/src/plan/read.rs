@@ -41,8 +41,8 @@ struct StepHead {
     refused: bool,
 }
 
-/// Reads the text of a plan. [`super::check`] then checks the names in it.
-pub(super) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
+/// Reads the text of a plan. [`Plan::parse`] then checks the names in it.
+pub(crate) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
     parse_plan(text).map_err(|error| PlanError {
         file: file.into(),
         line: line_of(text, error.offset),
@@ -52,7 +52,7 @@ pub(super) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
 
 /// The line of a key outside the acts, given as a dotted path. If a part of the path is missing, it is the line of the
 /// part before it.
-pub(super) fn line_of_key(text: &str, path: &str) -> usize {
+pub(crate) fn line_of_key(text: &str, path: &str) -> usize {
     let Ok(document) = DeTable::parse(text) else { return 1 };
     let (mut table, mut offset) = (Some(document.get_ref()), 0);
     for part in path.split('.') {

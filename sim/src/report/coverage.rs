@@ -7,11 +7,11 @@ use serde::Serialize;
 use symbolon_core::state::{COLLECTIONS, CredentialKind};
 use symbolon_engine::report::skipped;
 
+use crate::client::route_list;
 use crate::coverage::Situation;
-use crate::modes::runner::phases::Verdict;
-use crate::modes::turmoil_mode::route_list;
 use crate::plan::action::ActionKind;
 use crate::plan::{PlanItem, Span, Step, StepAction};
+use crate::runner::Verdict;
 
 type Counts = BTreeMap<String, u64>;
 

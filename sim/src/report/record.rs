@@ -3,11 +3,11 @@
 use serde::Serialize;
 use symbolon_engine::report::skipped;
 
-use crate::modes::ActResult;
-use crate::modes::live::api::GossipStats;
+use crate::client::api::GossipStats;
 use crate::modes::live::{ActOutcome, NodeTraffic};
 use crate::numbers::milliseconds;
 use crate::plan::{Act, Plan, PlanItem};
+use crate::runner::ActResult;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct RunReport {

@@ -6,7 +6,7 @@ use symbolon_core::oauth::RevokeConsent;
 use super::apps::GROUPS;
 use super::ledger::ExpectedRule;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 impl ExpectedRule {
     pub fn edit_request(&self, app: App) -> EditClient {

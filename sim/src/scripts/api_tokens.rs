@@ -10,7 +10,7 @@ use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::USER;
 
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 /// An API token that the ledger has recorded.
 pub(super) struct TrackedToken {

@@ -1,8 +1,6 @@
 //! The OAuth clients that scripts use, and administrative changes to them. Together they cover the client
 //! authentication methods.
 
-use std::fmt;
-
 use symbolon_core::admin::{
     ClientOptions, CreateClientWithOptions, DeleteClient, EditGroup, PutItem, RotateSecret, new_client,
 };
@@ -18,34 +16,6 @@ pub(super) const FILES: &str = "https://files.example";
 pub(super) const LOOPBACK: &str = "http://127.0.0.1/back";
 /// The groups that scripts use. One name is a prefix of the other, to catch lookups that match by prefix.
 pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum App {
-    /// The app that sends its secret in the `Authorization` header and needs no PKCE. Its ID tokens contain the user's
-    /// claims, and its `groups` claim is limited to one group.
-    #[default]
-    Wiki,
-    /// The app that sends its secret in the form body, needs the user's consent, and gets pairwise subjects.
-    Shop,
-    /// A public client, whose refresh tokens rotate.
-    Phone,
-    /// A public client with DPoP.
-    Wallet,
-    /// The app that follows FAPI 2.0: it uses `private_key_jwt`, pushed authorization requests and DPoP.
-    Bank,
-    /// The app that authenticates with a TLS client certificate, to which its access tokens are bound.
-    Kiosk,
-    /// The service for which the apps above get tokens. It exchanges them for tokens for [`App::Stock`].
-    Orders,
-    Stock,
-    /// A properly registered client that presents the codes and tokens of other apps.
-    #[serde(skip_deserializing)]
-    Stranger,
-    /// The client that may introspect every token.
-    #[serde(skip_deserializing)]
-    Auditor,
-}
 
 impl App {
     pub const FOR_PEOPLE: [App; 6] = [App::Wiki, App::Shop, App::Phone, App::Wallet, App::Bank, App::Kiosk];
@@ -121,12 +91,6 @@ impl App {
             App::Stranger => json!({ "audience": [], "subject_type": "pairwise", "scope": "read register_clients" }),
             App::Auditor => json!({ "audience": [], "introspects_all": true }),
         }
-    }
-}
-
-impl fmt::Display for App {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
     }
 }
 

@@ -11,10 +11,10 @@ use symbolon_core::request::{
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
 
+use super::jobs;
 use super::ledger::Account;
 use super::*;
-use crate::modes::core_mode::crypto::{SeededRandom, crypto};
-use crate::modes::simulated;
+use crate::environment::crypto::{SeededRandom, crypto};
 use crate::plan::KeyedRng;
 
 /// The state of a running script.
@@ -133,12 +133,12 @@ impl Probe {
     }
 
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
-        self.ask_with(question, &mut simulated::work)
+        self.ask_with(question, &mut jobs::work)
     }
 
     /// The answer to a question that is about to be sent as a real request.
     pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
-        downcast_answer::<Q>(self.decide(question, &mut simulated::work))
+        downcast_answer::<Q>(self.decide(question, &mut jobs::work))
     }
 
     /// Asks a question. `outside` does the work that the node delegates meanwhile, such as calls to other servers.

@@ -13,7 +13,7 @@ use symbolon_core::testkit::USER;
 
 use super::accounts::new_user;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 const PASSWORD: &str = "violet harbor quartz 41 lantern";
 

@@ -1,57 +1,20 @@
-//! The simulated Kerberos realm and HBAC rules, and the operation in which those rules change.
-
-use std::collections::BTreeSet;
+//! The operation in which the HBAC rules change.
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::config::Upstream;
-use symbolon_core::login::hbac::{HbacRequest, HbacRule, HbacSelector};
 use symbolon_core::oauth::Authorize;
-use symbolon_core::request::DirectoryResponse;
 
 use super::authorization::{parameters, response_param};
 use super::request::Request;
 use super::*;
+use crate::environment::kerberos::USERS;
 
 pub(super) const REALM: &str = "ISSUER.EXAMPLE";
-/// The directory users who have a principal. An HBAC rule allows both, and they are in no other group.
-pub(super) const USERS: [&str; 2] = ["porter", "warden"];
 const HBAC_GROUP: &str = "hbac-users";
 const REDIRECT_URI: &str = "https://portal.example/back";
 
 pub(super) fn directory_settings() -> Upstream {
     Upstream { kerberos_realm: REALM.into(), ..providers::settings(providers::DIRECTORY) }.with_hbac_group(HBAC_GROUP)
-}
-
-/// The contents of a valid ticket for this principal.
-pub(super) fn ticket(principal: &str) -> Vec<u8> {
-    format!("[valid for {principal}]").into_bytes()
-}
-
-/// The principal of the valid ticket in a token, if it has one.
-pub fn ticket_owner(token: &[u8]) -> Option<String> {
-    Some(String::from_utf8_lossy(token).split_once("[valid for ")?.1.split_once(']')?.0.to_owned())
-}
-
-/// Finds a user by the name in a principal. Like `sAMAccountName`, the directory's attribute has no realm.
-pub(super) fn by_principal(principal: &str) -> DirectoryResponse {
-    let name = principal.split('@').next().filter(|name| USERS.contains(name));
-    name.map_or(DirectoryResponse::Nobody, |name| entry(name, DirectoryState::Normal))
-}
-
-/// The directory's entry for one of [`USERS`].
-pub(super) fn entry(name: &str, state: DirectoryState) -> DirectoryResponse {
-    let rule = HbacRule {
-        is_enabled: state != DirectoryState::HbacRuleDisabled,
-        users: HbacSelector::Listed(["guards"].into()),
-        hosts: HbacSelector::Listed(["issuer.example"].into()),
-        services: HbacSelector::All,
-    };
-    let rules = Vec::from_iter((state != DirectoryState::HbacRulesHidden).then_some(rule));
-    let (user, host) = (BTreeSet::from([name, "guards"]), BTreeSet::from(["issuer.example"]));
-    let is_allowed = HbacRequest { user: &user, host: &host, service: &BTreeSet::new() }.is_allowed_by(&rules);
-    let groups = Vec::from_iter(is_allowed.then_some(Upstream::HBAC));
-    let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!(groups))];
-    DirectoryResponse::Person { subject: name.to_owned(), claims: claims.into_iter().collect() }
 }
 
 impl Probe {

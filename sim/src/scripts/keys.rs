@@ -9,7 +9,7 @@ use symbolon_core::crypto::{PublicPoint, Signature};
 use symbolon_core::oauth::ClientCertificate;
 
 use super::*;
-use crate::modes::core_mode::crypto::{point, sign_as};
+use crate::environment::crypto::{point, sign_as};
 
 /// An ES256 key in the fast, simulated cryptography of core mode.
 #[derive(Clone, Copy)]

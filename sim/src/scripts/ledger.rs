@@ -2,7 +2,6 @@
 //! those are revoked.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use symbolon_core::state::Sub;
 
@@ -10,22 +9,13 @@ use super::codes::IssuedCode;
 use super::grants::Grant;
 use super::sessions::BrowserSession;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 /// Within this time before and after its expiry, a node may either accept or refuse a credential, because the clocks of
 /// nodes differ.
 pub(super) const MARGIN_S: u64 = 5;
 /// A revoked credential is presented again in the next script, and then once per this many scripts.
 const RECHECK_INTERVAL: usize = 4;
-
-/// A user in scripts. One name is a prefix of the other, to catch lookups that match by prefix.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ScriptUser {
-    #[default]
-    Jan,
-    Jana,
-}
 
 #[derive(Default)]
 pub struct Ledger {
@@ -146,12 +136,6 @@ impl Account {
 impl ScriptUser {
     pub(super) fn other(self) -> ScriptUser {
         if self == ScriptUser::Jan { ScriptUser::Jana } else { ScriptUser::Jan }
-    }
-}
-
-impl fmt::Display for ScriptUser {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
     }
 }
 

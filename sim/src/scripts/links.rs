@@ -6,7 +6,7 @@ use symbolon_core::login::{
 use symbolon_core::request::Actor;
 
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 pub(super) fn use_link_request(link: &str, user: impl ToString, session: Option<Session>, password: &str) -> UseLink {
     UseLink { link: link.to_owned().into(), user: user.to_string(), session, password: password.to_owned().into() }

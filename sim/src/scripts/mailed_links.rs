@@ -8,7 +8,7 @@ use symbolon_core::request::Actor;
 use super::accounts::new_user;
 use super::links::link_secret;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 /// A link for this user, which also ends with their sessions and after a day.
 fn credential(what: &str, who: ScriptUser, link: &Link, now_s: u64) -> Credential {

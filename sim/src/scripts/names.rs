@@ -13,7 +13,7 @@ use super::keys::claims_of;
 use super::request::Request;
 use super::sessions::BrowserSession;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 fn rename(user: &str, name: &str) -> RenameUser {
     RenameUser { user: user.to_owned(), name: name.to_owned() }

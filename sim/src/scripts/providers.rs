@@ -1,5 +1,4 @@
-//! Scripts in which users sign in through an upstream OpenID provider or an LDAP directory. This module simulates
-//! both.
+//! Scripts in which users sign in through a simulated OpenID provider or LDAP directory.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +9,20 @@ use symbolon_core::login::{
     MakeLink, MakeMailedLink, ReadLink,
 };
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
-use symbolon_core::request::{Actor, DirectoryQuery, DirectoryResponse, Work, WorkResult};
+use symbolon_core::request::{Actor, DirectoryResponse, Work, WorkResult};
 use symbolon_core::testkit;
 
+use super::jobs;
 use super::keys::{HONEST_KEY, Jwt};
 use super::links::link_secret;
 use super::request::Request;
 use super::*;
-use crate::modes::{ADMINS, simulated};
+use crate::client::ADMINS;
+use crate::environment::directory::{DIRECTORY_PASSWORD, SUPPORT};
 
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
 const CLIENT_ID: &str = "symbolon";
-pub(crate) const DIRECTORY_PASSWORD: &str = "directory user password";
-/// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
-pub(super) const SUPPORT: &str = "support";
 /// Only members of this group at the upstream provider may sign in.
 const STAFF: &str = "staff";
 
@@ -53,29 +51,9 @@ pub(crate) fn settings(name: &str) -> Upstream {
     }
 }
 
-/// The directory of simulated nodes. It knows `clerk`, and `retired`, whose account has ended. Like many real ones, it
-/// reports success for an empty password (RFC 4513, section 5.1.2).
-pub fn directory(query: &DirectoryQuery) -> DirectoryResponse {
-    let name = match query {
-        DirectoryQuery::Password { username, password } if [DIRECTORY_PASSWORD, ""].contains(&password.as_str()) => {
-            username
-        }
-        DirectoryQuery::Password { .. } => return DirectoryResponse::Nobody,
-        DirectoryQuery::Named { username: name } | DirectoryQuery::Person { subject: name } => name,
-        DirectoryQuery::Principal { principal } => return kerberos::by_principal(principal),
-    };
-    let claim = match name.as_str() {
-        "clerk" => ("preferred_username".to_owned(), json!(name)),
-        "retired" => (ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(ExternalIdentity::HAS_ENDED)),
-        name if kerberos::USERS.contains(&name) => return kerberos::entry(name, DirectoryState::Normal),
-        _ => return rechecks::entry(name),
-    };
-    DirectoryResponse::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
-}
-
 /// Answers a call of a node to the provider.
 fn provider(work: Work, callback: Option<&CallbackInputs>) -> WorkResult {
-    let Work::Call(call) = work else { return simulated::work(work) };
+    let Work::Call(call) = work else { return jobs::work(work) };
     let issuer = settings(PROVIDER).issuer;
     let answer = match (call.address.rsplit('/').next(), callback) {
         (Some("token"), Some(callback)) => {
@@ -273,7 +251,7 @@ impl ScriptRunner {
         for answer in [DirectoryResponse::Nobody, DirectoryResponse::Silent] {
             let mut outside = |work| match work {
                 Work::AskDirectory(_) => WorkResult::Attested(answer.clone()),
-                other => simulated::work(other),
+                other => jobs::work(other),
             };
             ensure!(
                 probe.ask_with(log_in(), &mut outside).is_err(),

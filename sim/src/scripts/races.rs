@@ -11,7 +11,7 @@ use super::apps::GROUPS;
 use super::ledger::ExpectedRule;
 use super::links::{link_secret, use_link_request};
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 
 impl ScriptRunner {
     pub async fn race(&mut self) -> Result<()> {

@@ -2,88 +2,22 @@
 //! lose access permanently, and an outage or a partial answer must sign no one out.
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
-use symbolon_core::login::{
-    DirectoryAccount, DirectoryBatch, IssuedSession, LogIn, OpenSession, Recheck, RecheckUser,
-};
+use symbolon_core::login::{IssuedSession, LogIn, OpenSession, Recheck, RecheckUser};
 use symbolon_core::oauth::{Authorize, NotifyApps};
-use symbolon_core::request::{DirectoryQuery, DirectoryResponse, Work};
+use symbolon_core::request::{DirectoryQuery, Work};
 
 use super::authorization::{parameters, response_param};
 use super::codes::VERIFIER;
+use super::jobs;
 use super::keys::claims_of;
-use super::providers::{DIRECTORY_PASSWORD, SUPPORT};
 use super::request::Request;
 use super::*;
-use crate::modes::simulated;
+use crate::environment::directory::{COLLEAGUE, DIRECTORY_PASSWORD, EMPLOYEE};
 
-/// The user whose directory account changes, and one whose account stays.
-const EMPLOYEE: &str = "employee";
-const COLLEAGUE: &str = "colleague";
 const REDIRECT_URI: &str = "https://intranet.example/back";
 /// The time in which a running node must complete a recheck, and the pause between two looks at its progress.
 const DEADLINE_MS: u64 = 3000;
 const POLL_MS: u64 = 20;
-
-/// The condition of the simulated directory. Between operations it is normal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DirectoryState {
-    #[default]
-    Normal,
-    Unreachable,
-    /// Searches succeed, but omit two users.
-    Partial,
-    /// Searches succeed, but return no one.
-    Empty,
-    EmployeeLeftGroup,
-    EmployeeLocked,
-    EmployeeRemoved,
-    HbacRuleDisabled,
-    HbacRulesHidden,
-}
-
-impl DirectoryState {
-    pub fn attest(self, inquiry: &DirectoryQuery) -> DirectoryResponse {
-        use DirectoryState::*;
-        let DirectoryResponse::Person { subject, mut claims } = directory(inquiry) else {
-            return DirectoryResponse::Nobody;
-        };
-        match (self, subject.as_str()) {
-            (Unreachable, _) => return DirectoryResponse::Silent,
-            (Empty, _) | (Partial, EMPLOYEE | COLLEAGUE) | (EmployeeLocked | EmployeeRemoved, EMPLOYEE) => {
-                return DirectoryResponse::Nobody;
-            }
-            (EmployeeLeftGroup, EMPLOYEE) => claims["groups"] = json!([]),
-            (_, name) if kerberos::USERS.contains(&name) => return kerberos::entry(name, self),
-            _ => {}
-        }
-        DirectoryResponse::Person { subject, claims }
-    }
-
-    /// The answer to a survey; `None` during an outage.
-    pub fn answer_survey(self, subjects: &[String]) -> Option<DirectoryBatch> {
-        let account = |subject: &String| match self.attest(&DirectoryQuery::Person { subject: subject.clone() }) {
-            DirectoryResponse::Person { claims, .. } => {
-                Some((subject.clone(), DirectoryAccount::Active(Some(claims))))
-            }
-            _ if self == DirectoryState::EmployeeLocked => Some((subject.clone(), DirectoryAccount::Locked)),
-            _ => None,
-        };
-        let accounts = subjects.iter().filter_map(account).collect();
-        let batch = DirectoryBatch { accounts, is_directory_empty: self == DirectoryState::Empty };
-        (self != DirectoryState::Unreachable).then_some(batch)
-    }
-}
-
-/// The directory's entry for a user of this operation. Both are in the group that maps to the help desk.
-pub(super) fn entry(name: &str) -> DirectoryResponse {
-    let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!([SUPPORT]))];
-    match name {
-        EMPLOYEE | COLLEAGUE => {
-            DirectoryResponse::Person { subject: name.to_owned(), claims: claims.into_iter().collect() }
-        }
-        _ => DirectoryResponse::Nobody,
-    }
-}
 
 /// What the employee received at one sign-in.
 struct Access {
@@ -198,7 +132,7 @@ impl ScriptRunner {
             None => {
                 self.probe().ask_with(NotifyApps { sid: access.sid }, &mut |work| {
                     is_notified |= matches!(&work, Work::Tell { text, .. } if fits(&claims_of(text)));
-                    simulated::work(work)
+                    jobs::work(work)
                 });
             }
         }

@@ -9,7 +9,7 @@ use symbolon_core::oauth::{
 
 use super::keys::{ATTACKER_KEY, HONEST_KEY, Jwt, certificate, sha256};
 use super::*;
-use crate::modes::client::api::basic;
+use crate::client::api::basic;
 
 pub(super) const KIOSK_HOST: &str = "kiosk.example";
 static KIOSK: LazyLock<Option<Arc<ClientCertificate>>> = LazyLock::new(|| certificate(KIOSK_HOST, 2040, true));

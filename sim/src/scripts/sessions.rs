@@ -10,10 +10,10 @@ use symbolon_core::oauth::{LogoutOutcome, NotifyApps, SignOut};
 use symbolon_core::request::{Question, Work};
 use zeroize::Zeroizing;
 
+use super::jobs;
 use super::keys::{claims_of, tamper};
 use super::request::Request;
 use super::*;
-use crate::modes::simulated;
 
 pub(super) const SESSION_S: u64 = 8 * HOUR_S;
 /// The lifetime of a session with "Stay signed in".
@@ -67,7 +67,7 @@ impl Probe {
             if let Work::Tell { text, .. } = &work {
                 tokens.push(claims_of(text));
             }
-            simulated::work(work)
+            jobs::work(work)
         });
         tokens
     }

@@ -14,8 +14,7 @@ use super::http::{Browsers, HttpNode};
 use super::request::Request;
 use super::sessions::BrowserSession;
 use super::*;
-use crate::modes::core_mode::ReplicaClient;
-use crate::modes::turmoil_mode::{Gateway, PeerLinks};
+use crate::client::{Gateway, PeerLinks, ReplicaClient};
 
 /// A script's connection to its node.
 #[derive(Clone)]

@@ -21,12 +21,11 @@ use symbolon_core::time::Now;
 use super::credential::{Condition, Credential, CredentialType};
 use super::model::{Reason, Verdict};
 use super::{APPS, CALLERS, USERS, Workload};
-use crate::modes::client::http::HttpRequest;
-use crate::modes::core_mode::ReplicaClient;
-use crate::modes::core_mode::crypto::{SeededRandom, crypto};
-use crate::modes::turmoil_mode::Gateway;
+use crate::client::http::HttpRequest;
+use crate::client::{Gateway, ReplicaClient};
+use crate::environment::crypto::{SeededRandom, crypto};
 use crate::plan::KeyedRng;
-use crate::plan::action::{ActionDefinition, Perform};
+use crate::plan::action::Perform;
 use crate::scripts::caller::Probe;
 use crate::scripts::http::page::Page;
 use crate::scripts::http::responses;
@@ -147,7 +146,7 @@ impl Client {
     pub fn new(workload: Workload, connection: Connection, node: usize, step: &Perform) -> Client {
         let find = |all: &[&'static str], name: &str| all.iter().copied().find(|it| *it == name).unwrap_or_default();
         let (user, app, caller) = (find(USERS, &step.user), find(APPS, &step.app), find(CALLERS, &step.by));
-        let (title, rng) = (step.action().title, Cell::new(KeyedRng::of(step.variant, 0)));
+        let (title, rng) = (step.title(), Cell::new(KeyedRng::of(step.variant, 0)));
         Client {
             workload,
             node,

@@ -7,14 +7,16 @@
 use std::sync::Arc;
 
 use symbolon_core::state::View;
+use symbolon_core::time::Now;
 
+use super::Workload;
 use super::client::{Client, OperationError, Outcome};
 use super::credential::{Condition, Credential};
 use super::fields::Edit;
 use super::model::{Model, NodeKnowledge, Reason, Status, Verdict};
 use super::operations::administer;
 use crate::checks::is_missing_changes;
-use crate::modes::SimulatedCluster;
+use crate::environment::conditions::Conditions;
 use crate::plan::Plan;
 
 /// A running node has finished with an abandoned request after this time.
@@ -235,18 +237,32 @@ impl Verdict {
     }
 }
 
+/// A node that is responding to requests.
+pub(crate) struct ProbedNode {
+    pub node: usize,
+    pub view: Arc<View>,
+    pub now: Now,
+    pub is_disk_idle: bool,
+}
+
 /// Checks the responses since the last tick, and probes the nodes. An error names the node.
-pub(super) fn check(stage: &dyn SimulatedCluster) -> Result<(), (usize, Violation)> {
-    let mut model = stage.run().names.workload.model();
-    model.conditions = stage.run().conditions.clone();
+pub(crate) fn check(
+    workload: &Workload,
+    plan: &Plan,
+    conditions: &Conditions,
+    at_ms: u64,
+    mut nodes: impl Iterator<Item = ProbedNode>,
+) -> Result<(), (usize, Violation)> {
+    let mut model = workload.model();
+    model.conditions = conditions.clone();
     if let Some((node, problem)) = model.malformed.take() {
         return Err((node, ("responses", problem)));
     }
     for exchange in std::mem::take(&mut model.unchecked) {
-        check_exchange(&mut model, stage.plan(), &exchange)?;
+        check_exchange(&mut model, plan, &exchange)?;
     }
     drop(model);
-    (0..stage.plan().nodes.len()).filter(|node| stage.answers(*node)).try_for_each(|node| probe(stage, node))
+    nodes.try_for_each(|node| probe(workload, plan, at_ms, node))
 }
 
 fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result<(), (usize, Violation)> {
@@ -269,14 +285,16 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     Ok(())
 }
 
-fn probe(stage: &dyn SimulatedCluster, node: usize) -> Result<(), (usize, Violation)> {
-    let (workload, at_ms, plan) = (&stage.run().names.workload, stage.at_ms(), stage.plan());
+fn probe(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Result<(), (usize, Violation)> {
+    let ProbedNode { node, view, now, is_disk_idle } = probed;
     let mut model = workload.model();
-    let Some(view) = stage.shown(node).filter(|_| model.nodes[node].view.is_some()) else { return Ok(()) };
-    if model.conditions.changed_ms() + PROCESSING_MS < at_ms && stage.disk_is_idle(node) {
+    if model.nodes[node].view.is_none() {
+        return Ok(());
+    }
+    if model.conditions.changed_ms() + PROCESSING_MS < at_ms && is_disk_idle {
         model.end_abandoned(node, at_ms - PROCESSING_MS, at_ms);
     }
-    let offset_ms = stage.now(node).wall.0.abs_diff(model.conditions.calendar_ms(at_ms));
+    let offset_ms = now.wall.0.abs_diff(model.conditions.calendar_ms(at_ms));
     model.clock_offset_ms = model.clock_offset_ms.max(offset_ms);
     let (version, epoch) = (model.version, model.nodes[node].epoch);
     let probes = &mut model.nodes[node].probes;
@@ -287,11 +305,11 @@ fn probe(stage: &dyn SimulatedCluster, node: usize) -> Result<(), (usize, Violat
         return Ok(());
     }
     probes.updated = (at_ms, version);
-    let (at, credentials) = (model.knowledge_at(node, stage.now(node)), model.credentials.clone());
+    let (at, credentials) = (model.knowledge_at(node, now), model.credentials.clone());
     let verdicts: Vec<Verdict> = credentials.iter().map(|credential| model.verdict(credential, &at)).collect();
     let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
     drop(model);
-    let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
+    let client = Client::probe(workload.clone(), node, view.clone(), now);
     let check = |terms: ResponseRules, outcome: Outcome, verdict| {
         let (model, view) = (&*workload.model(), Some(&*view));
         Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()

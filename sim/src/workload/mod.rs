@@ -21,34 +21,28 @@ use symbolon_core::config::Config;
 
 pub(crate) use self::client::Connection;
 use self::client::{Client, OperationError};
+pub(crate) use self::invariants::{ProbedNode, check};
 use self::model::Model;
-pub(crate) use self::operations::{Operation, provider_response};
+pub(crate) use self::operations::Operation;
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
-use crate::checks::{Check, Failure, KindSet, Moment, Observation};
-use crate::modes::{CallResult, Nodes, Run, SimulatedCluster};
-use crate::plan::Span;
+use crate::checks::{Check, KindSet, Moment, Observation};
+use crate::client::CallResult;
+use crate::coverage::Tally;
+use crate::plan::Plan;
 use crate::plan::action::Perform;
-
-/// How often responses are checked and nodes are probed.
-const TICK: Span = Span::of_ms(100);
 
 /// The model of one run, which all its operations share.
 #[derive(Clone, Default)]
 pub struct Workload(Arc<Mutex<Model>>);
 
 impl Workload {
-    /// Lets the model observe a run that has not begun.
-    pub(crate) fn attach(run: &mut Run) {
-        let workload = run.names.workload.clone();
-        *workload.model() = Model::new(&run.plan, run.tally.clone());
-        run.checks.add("credentials", Box::new(workload));
+    pub(crate) fn new(plan: &Plan, tally: Tally) -> Workload {
+        Workload(Arc::new(Mutex::new(Model::new(plan, tally))))
     }
 
-    /// Starts the periodic checks, unless they are running.
-    pub(crate) fn start(stage: &mut dyn SimulatedCluster) {
-        if !std::mem::replace(&mut stage.run().names.workload.model().is_started, true) {
-            tick(stage);
-        }
+    /// Records that the periodic checks run. Returns false if they already did.
+    pub(crate) fn mark_started(&self) -> bool {
+        !std::mem::replace(&mut self.model().is_started, true)
     }
 
     fn model(&self) -> MutexGuard<'_, Model> {
@@ -88,19 +82,22 @@ impl Check for Workload {
     }
 }
 
-fn tick(nodes: &mut dyn Nodes) {
-    let Some(stage) = nodes.stage() else { return };
-    match invariants::check(stage) {
-        Ok(()) => stage.schedule(TICK, Box::new(tick)),
-        Err((node, (check, what))) => {
-            let failure = Failure { check, at_ms: stage.at_ms(), node: Some(node), what };
-            stage.run_mut().checks.fail(failure);
-        }
-    }
-}
-
 /// Turns on the options that operations use.
 pub(crate) fn configure(config: &mut Config) {
     crate::scripts::configure(config);
     config.upstreams = vec![operations::provider_settings()];
+}
+
+impl Perform {
+    pub(crate) fn operation(&self) -> &'static Operation {
+        Operation::named(&self.name).expect("the plan was checked")
+    }
+
+    pub(crate) fn title(&self) -> String {
+        let title = Operation::named(&self.name).map_or(&*self.name, |operation| operation.title);
+        let caller = if self.by.is_empty() { "the operator" } else { &self.by };
+        let title = title.replace("USER", &self.user).replace("APP", &self.app).replace("CALLER", caller);
+        let times = self.times.map(|times| format!(", {times} times")).unwrap_or_default();
+        title + &times
+    }
 }

@@ -14,7 +14,7 @@ use super::invariants::{Exchange, Probes};
 use super::knowledge::{Footprint, Received};
 use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::Tally;
-use crate::modes::runner::conditions::Conditions;
+use crate::environment::conditions::Conditions;
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;

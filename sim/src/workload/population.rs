@@ -38,7 +38,7 @@ pub(crate) const EDITED_USERS: &[&str] = &["jan", "jana"];
 pub(crate) const EDITED_APPS: &[&str] = &[WIKI, PHONE];
 
 pub(super) const STAFF: &str = "staff";
-pub(super) const ADMINS: &str = crate::modes::ADMINS;
+pub(super) const ADMINS: &str = crate::client::ADMINS;
 pub(super) const HELPERS: &str = "helpers";
 
 macro_rules! vocabulary {

@@ -9,7 +9,7 @@
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-use symbolon_sim::modes::live::api::{Api, GossipStats as Counts, Session};
+use symbolon_sim::client::api::{Api, GossipStats as Counts, Session};
 use symbolon_sim::modes::live::{Cluster, Layout};
 use symbolon_sim::plan::{GossipSettings, Span};
 

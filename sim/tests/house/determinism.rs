@@ -8,7 +8,10 @@ const SIMULATED: &[&str] = &[
     "node/base/src/",
     "node/server/src/",
     "node/web/src/",
+    "sim/src/client/",
+    "sim/src/environment/",
     "sim/src/modes/",
+    "sim/src/runner/",
     "sim/src/scripts/",
     "sim/src/workload/",
 ];

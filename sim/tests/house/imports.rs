@@ -85,14 +85,17 @@ const TESTBED: Layers = &[
     &["cli"],
     &["bench", "mutant_search", "measure"],
     &["report", "simulation"],
-    &["guidance", "mutants"],
+    &["generators", "guidance", "mutants", "shrink"],
     &["modes"],
+    &["runner"],
     &["workload"],
-    &["checks", "scripts"],
-    &["history"],
+    &["checks"],
+    &["scripts"],
+    &["client"],
+    &["environment", "history"],
     &["model"],
     &["plan"],
-    &["coverage", "numbers"],
+    &["active_mutant", "coverage", "numbers"],
 ];
 
 const ENGINE_LAYERS: Layers = &[
@@ -105,16 +108,6 @@ const ENGINE_LAYERS: Layers = &[
     &["report"],
     &["failure", "faults"],
     &["event_queue", "rng", "history", "panics", "span", "text"],
-];
-
-/// The only imports that run upwards, all in the testbed. A verb is one file, so it names the calls that it makes in a
-/// world, and whatever judges a run reads these calls.
-const UPWARDS: &[(&str, &[&str])] = &[
-    ("sim/src/plan", &["modes", "checks", "scripts", "workload"]),
-    ("sim/src/model", &["modes", "history"]),
-    ("sim/src/checks", &["modes"]),
-    ("sim/src/scripts", &["modes"]),
-    ("sim/src/workload", &["modes"]),
 ];
 
 const SERVER: Layers =
@@ -144,6 +137,9 @@ const ENGINE: &str = "sim/engine/";
 /// The only module that uses the simulated network, and that runs the node inside the testbed.
 const WHOLE: &str = "sim/src/modes/turmoil_mode";
 
+/// The layers that connect to the ports of a simulated node, and so need the types of the server.
+const AT_PORTS: [&str; 2] = ["sim/src/client/", "sim/src/environment/"];
+
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
     forbidden_imports(sources, "core/src/", |room| {
         CORE.iter().find(|(name, _)| *name == room).map(|(_, allowed)| allowed.to_vec())
@@ -153,8 +149,7 @@ fn core_layers(sources: &[Source]) -> Vec<Finding> {
 fn crate_layers(sources: &[Source], directory: &str, layers: Layers) -> Vec<Finding> {
     forbidden_imports(sources, directory, |room| {
         let at = layers.iter().position(|layer| layer.contains(&room))?;
-        let upwards = UPWARDS.iter().filter(|(path, _)| path.strip_prefix(directory) == Some(room));
-        Some(layers[at + 1..].iter().chain(upwards.map(|(_, allowed)| allowed)).copied().flatten().copied().collect())
+        Some(layers[at + 1..].concat())
     })
 }
 
@@ -226,8 +221,8 @@ fn engine_alone(sources: &[Source]) -> Vec<Finding> {
     findings
 }
 
-/// `turmoil` is used in the whole world only, and so is the node's crate within the testbed. `insta` is used in tests
-/// only.
+/// `turmoil` is used in the whole world only, and so is the node's crate within the testbed, apart from [`AT_PORTS`].
+/// `insta` is used in tests only.
 fn kept_in_place(sources: &[Source]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust()) {
@@ -238,7 +233,7 @@ fn kept_in_place(sources: &[Source]) -> Vec<Finding> {
         };
         if !source.path.strip_prefix(WHOLE).is_some_and(|rest| rest.starts_with(['/', '.'])) {
             refuse("turmoil", "only sim/src/modes/turmoil_mode knows the simulated network");
-            if source.path.starts_with("sim/") {
+            if source.path.starts_with("sim/") && !AT_PORTS.iter().any(|folder| source.path.starts_with(folder)) {
                 refuse(
                     "symbolon_server",
                     "only sim/src/modes/turmoil_mode runs a node; all others use it from outside",

@@ -13,14 +13,13 @@ use super::event_loop::{CoreWorld, WorldEvent, frame_hash};
 use super::forged_tokens::forgeries;
 use super::process::CRASH_STREAM;
 use crate::checks::{MintedToken, Observation};
+use crate::client::{Admission, CallResult, ReplicaClient};
+use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, MAX_ENTRIES, Recorder};
-use crate::modes::CallResult;
-use crate::modes::byzantine::{ForgedFrame, MemberSecrets};
-use crate::modes::calls::{CoreCall, HttpCall};
-use crate::modes::nodes::{FaultEnd, Nodes};
-use crate::modes::runner::{NodeFaults, Run, SimulatedCluster, scheduler};
-use crate::plan::action::{Admission, TrustFile};
+use crate::plan::action::TrustFile;
 use crate::plan::{KeyedRng, Plan, Span, Start};
+use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
+use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, Run, SimulatedCluster, scheduler};
 
 /// After one in this many introspections, forged copies of the token are presented to the node too.
 const FORGERY_INTERVAL: usize = 4;
@@ -104,7 +103,7 @@ impl Nodes for CoreWorld<'_> {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         let accept =
-            |client: super::ReplicaClient| async move { client.ask(AcceptDatabase).await.map(|_| CallResult::Done) };
+            |client: ReplicaClient| async move { client.ask(AcceptDatabase).await.map(|_| CallResult::Done) };
         self.start_call(node, number, Box::new(move |client| Box::pin(accept(client))));
     }
 
@@ -290,7 +289,7 @@ impl SimulatedCluster for CoreWorld<'_> {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         let resume =
-            |client: super::ReplicaClient| async move { client.ask(Resume { peer }).await.map(|_| CallResult::Done) };
+            |client: ReplicaClient| async move { client.ask(Resume { peer }).await.map(|_| CallResult::Done) };
         self.start_call(node, number, Box::new(move |client| Box::pin(resume(client))));
     }
 

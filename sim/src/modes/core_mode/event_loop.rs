@@ -15,14 +15,13 @@ use super::logout::LogoutTask;
 use super::node::CoreNode;
 use super::replica_client::RunningCall;
 use super::trace::Trace;
+use crate::active_mutant::ActiveMutant;
 use crate::checks::{Check, Moment, Observation};
 use crate::history::Index;
 use crate::model::Batch;
 use crate::modes::links::LinkQueues;
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::nodes::FaultEnd;
-use crate::modes::runner::{Run, conditions, recording, scheduler};
-use crate::modes::simulated;
+use crate::runner::{FaultEnd, Run, conditions, recording, scheduler};
+use crate::scripts::jobs;
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
 const MAX_TICKS_PER_MS: u32 = 100;
@@ -267,7 +266,7 @@ impl CoreWorld<'_> {
                     self.with_recorder(|recorder| recording::logout_sent(recorder, node, app));
                     self.observe(node, &Observation::Told { app, token: text });
                 }
-                let outcome = Some(simulated::work(work));
+                let outcome = Some(jobs::work(work));
                 self.handle(node, Event::Worked { call, outcome });
             }
             Effect::Report { .. } => {} // Nobody asks for one.

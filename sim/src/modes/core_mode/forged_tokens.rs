@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use symbolon_core::crypto::JwsPublicKey;
 use symbolon_core::state::TokenKey;
 
-use super::crypto::sign_as;
+use crate::environment::crypto::sign_as;
 
 /// Makes forged variants of a valid token. Each comes with a few words that say how it was forged.
 pub(super) fn forgeries(token: &str, key: &TokenKey) -> Vec<(&'static str, String)> {

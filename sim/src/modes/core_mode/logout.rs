@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use symbolon_core::oauth::{LogoutSchedule, NotifyApps};
 
-use super::ReplicaClient;
 use super::event_loop::{CoreWorld, WorldEvent};
-use crate::modes::{CallResult, Nodes};
+use crate::client::{CallResult, ReplicaClient};
 use crate::plan::StepAction;
+use crate::runner::Nodes;
 
 /// The retry task of one incarnation of a node.
 pub(super) struct LogoutTask {

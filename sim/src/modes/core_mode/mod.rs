@@ -3,7 +3,6 @@
 //! same run.
 
 mod cluster;
-pub mod crypto;
 mod envelope;
 mod event_loop;
 mod forged_tokens;
@@ -13,14 +12,10 @@ mod node;
 mod process;
 mod recording;
 mod replica_client;
-pub mod rsa;
 mod run;
 mod trace;
 
-pub use super::mutant::ActiveMutant;
-pub use super::runner::phases::Verdict;
 pub(in crate::modes) use event_loop::frame_hash;
-pub use replica_client::ReplicaClient;
 pub use run::{inspect, play, run, run_with_check, run_with_history, run_with_mutant, run_with_outcome, watch};
 
 use super::UnsupportedPlan;
@@ -45,6 +40,13 @@ pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    ActiveMutant as Planted, ReplicaClient as Asker, run_with_history as tell, run_with_mutant as run_planted,
-    run_with_outcome as sense, unsupported as cannot,
+    run_with_history as tell, run_with_mutant as run_planted, run_with_outcome as sense, unsupported as cannot,
 };
+#[doc(hidden)]
+pub use crate::active_mutant::ActiveMutant as Planted;
+#[doc(hidden)]
+pub use crate::client::ReplicaClient as Asker;
+#[doc(hidden)]
+pub use crate::environment::{crypto, rsa};
+#[doc(hidden)]
+pub use crate::runner::Verdict;

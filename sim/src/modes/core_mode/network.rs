@@ -7,9 +7,9 @@ use symbolon_core::time::Wall;
 
 use super::event_loop::{CoreWorld, ReplyTo, WorldEvent, frame_hash};
 use crate::checks::Observation;
+use crate::environment::conditions::transfer_ms;
 use crate::history::{Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
-use crate::modes::runner::conditions::transfer_ms;
 
 const LINK_STREAM: u64 = 300;
 /// The number of old frames that are kept for replays.

@@ -10,8 +10,8 @@ use symbolon_core::state::View;
 use symbolon_core::time::{Now, Wall};
 use symbolon_engine::faults::{Pause, WriteQueue};
 
-use super::crypto::{self, SeededRandom};
 use crate::checks::DiskContinuity;
+use crate::environment::crypto::{self, SeededRandom};
 use crate::modes::simulated::{self, Clock, DiskContents};
 use crate::plan::{KeyedRng, Plan};
 

@@ -9,12 +9,13 @@ use symbolon_core::testkit::{self, Disk, pins};
 use symbolon_engine::faults::CommitOutcome;
 
 use super::event_loop::{CoreWorld, WorldEvent};
+use crate::active_mutant::ActiveMutant;
 use crate::checks::{DiskContinuity, Observation};
+use crate::environment;
 use crate::history::{HistoryEvent, WriteOutcome};
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::runner::{conditions, responses, scheduler};
 use crate::modes::simulated;
 use crate::plan::{Start, StepAction};
+use crate::runner::{conditions, responses, scheduler};
 
 const DISK_STREAM: u64 = 200;
 pub(super) const CRASH_STREAM: u64 = 201;
@@ -105,7 +106,7 @@ impl CoreWorld<'_> {
         host.incarnation += 1;
         let incarnation = host.incarnation;
         let rng = self.run.chance.at(BOOT_STREAM).at(node as u64).at(incarnation);
-        let Some((replica, effects)) = self.boot(node, simulated::bytes(rng)) else {
+        let Some((replica, effects)) = self.boot(node, environment::bytes(rng)) else {
             return;
         };
         let host = &mut self.nodes[node];

@@ -5,14 +5,13 @@ use symbolon_engine::{Reseed, RunMode};
 use super::event_loop::CoreWorld;
 use super::node::CoreNode;
 use super::trace::Trace;
+use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
 use crate::model::LogicalOutcome;
-use crate::modes::Step;
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::runner::Run;
-use crate::modes::runner::phases::{self, Verdict};
-use crate::modes::simulated;
+use crate::modes::{Step, simulated};
 use crate::plan::{Plan, StepAction};
+use crate::runner::Run;
+use crate::runner::phases::{self, Verdict};
 
 pub fn run(plan: &Plan) -> Verdict {
     run_with_mutant(plan, None)

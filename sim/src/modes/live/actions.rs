@@ -10,8 +10,8 @@ use super::context::LiveContext;
 use super::disk;
 use super::network::Faults;
 use super::node::{ClockTrust, READY_WITHIN};
-use crate::modes::nodes::{FaultEnd, Nodes};
 use crate::plan::{KeyedRng, Plan, Span, StepAction};
+use crate::runner::{FaultEnd, Nodes};
 
 const RNG_STREAM: u64 = 600;
 

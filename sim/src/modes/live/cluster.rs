@@ -7,7 +7,6 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow, bail};
 use tempfile::TempDir;
 
-use super::api::{Api, Session};
 use super::certificates::{self, Certificates};
 use super::config::{self, NodeLocation};
 pub use super::config::{PASSWORD, USER};
@@ -18,6 +17,7 @@ use super::node::{Files, Program, READY_WITHIN};
 use super::ports::Ports;
 use super::process::{self, Process};
 use super::proxy::Proxy;
+use crate::client::api::{Api, Session};
 use crate::plan::{GossipSettings, TokenSettings};
 
 /// The nodes of a cluster, and how they are to run.

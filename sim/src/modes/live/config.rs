@@ -11,7 +11,7 @@ use toml::{Table, Value};
 
 use super::certificates::Certificates;
 use super::cluster::{Layout, NodeConfigError};
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 use crate::plan::Span;
 
 /// The name of the administrator who exists in every live run.

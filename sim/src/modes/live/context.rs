@@ -7,11 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
+use symbolon_engine::faults::isolate;
 use tokio::task::JoinSet;
 
-use symbolon_engine::faults::isolate;
-
-use super::api::{Client, Session};
 use super::cluster::{Cluster, LiveNode, PASSWORD};
 use super::config::OPERATOR;
 use super::disk::{self, Slowdown};
@@ -19,8 +17,9 @@ use super::expect::agreement;
 use super::network::{Faults, Network};
 use super::node::{ClockTrust, READY_WITHIN};
 use super::traffic::NodeTraffic;
-use crate::modes::{Issued, NameBindings};
+use crate::client::api::{Client, Session};
 use crate::plan::{NodeSelector, Plan, Span, Start, StepAction};
+use crate::runner::{Issued, NameBindings};
 
 /// How long a node may take to start. If its peers are away, it may have to wait for them as long as the run lasts.
 const START_TIMEOUT: Duration = Duration::from_secs(3600);

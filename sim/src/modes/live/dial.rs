@@ -8,7 +8,7 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::modes::client::http::{ConnectFuture, Http, HttpConnector, handshake};
+use crate::client::http::{ConnectFuture, Http, HttpConnector, handshake};
 
 /// The TLS settings of a client: either no TLS, or the one certificate authority that it trusts.
 #[derive(Clone)]

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use super::api::StatusError;
 use super::context::LiveContext;
+use crate::client::api::StatusError;
 use crate::plan::{Expect, NodeSelector, Presence, SessionLiveness, Span, TokenActivity, TokenExpectation};
 
 /// The pause between two polls of an expectation that does not hold yet.

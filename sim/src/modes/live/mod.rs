@@ -23,7 +23,6 @@ mod steps;
 mod support;
 mod traffic;
 
-pub use super::client::{api, http};
 pub use cluster::{Cluster, Layout};
 pub use ports::Ports;
 pub use run::{ActOutcome, LiveRun};
@@ -33,3 +32,5 @@ pub use traffic::{NodeTraffic, Progress, TrafficReport};
 // Released names.
 #[doc(hidden)]
 pub use self::{LiveRun as Live, unsupported as cannot};
+#[doc(hidden)]
+pub use crate::client::{api, http};

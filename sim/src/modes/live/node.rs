@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail};
 use tokio::sync::{Mutex, OnceCell};
 
-use super::api::Api;
 use super::process::{self, Process};
 use super::proxy::Proxy;
+use crate::client::api::Api;
 
 /// How long a node may take until it is ready.
 pub(super) const READY_WITHIN: Duration = Duration::from_secs(15);

@@ -25,9 +25,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
-use super::api::FRAME;
-use super::http::{Http, HttpRequest, Reply};
 use super::network::{Network, Route};
+use crate::client::api::FRAME;
+use crate::client::http::{Http, HttpRequest, Reply};
 
 /// The header with the id of the sender.
 const NODE_ID: &str = "x-symbolon-node-id";

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use tokio::task::JoinHandle;
 
-use super::api::{Client, GossipStats, Session};
 use super::cluster::{Cluster, Layout};
 use super::context::LiveContext;
 use super::expect::agreement;
 use super::ports::Ports;
 use super::support;
 use super::traffic::{NodeTraffic, Progress};
+use crate::client::api::{Client, GossipStats, Session};
 use crate::plan::{Act, Expect, NodeSelector, Plan, PlanItem, Span, Start, Step};
 
 /// The nodes may take this much longer to agree after the heal, because the machine may be busy.

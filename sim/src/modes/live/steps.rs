@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 use super::cluster::random_key;
 use super::context::{LiveContext, Operator};
 use super::traffic::{self, Progress};
-use crate::modes::CallResult;
+use crate::client::CallResult;
 use crate::plan::action::{ActionKind, Login, Traffic};
 use crate::plan::{Step, StepAction};
 

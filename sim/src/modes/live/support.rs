@@ -1,8 +1,8 @@
 //! Detects the parts of a plan that live mode cannot run.
 
 use crate::modes::UnsupportedPlan;
-use crate::plan::action::REAL_CLOCKS;
 use crate::plan::{FaultProfile, LinkSetting, Plan, PlanItem, Range, Start, StepAction};
+use crate::runner::actions::REAL_CLOCKS;
 
 /// Returns the first unsupported part of a plan. In a lenient plan, unsupported steps are skipped at run time
 /// instead.

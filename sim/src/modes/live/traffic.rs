@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use super::api::{Api, Client};
+use crate::client::api::{Api, Client};
 use crate::numbers::thousands;
 use crate::plan::action::Traffic;
 

@@ -18,12 +18,12 @@ use super::event_loop::TurmoilWorld;
 use super::host_state::HostState;
 use super::network::wait_unclogged;
 use crate::checks::Observation;
-use crate::modes::byzantine::ForgedFrame;
-use crate::modes::client::api::SYNC;
-use crate::modes::client::http::Reply;
+use crate::client::api::SYNC;
+use crate::client::http::Reply;
 use crate::modes::core_mode::frame_hash;
-use crate::modes::{Nodes, SimulatedCluster};
 use crate::plan::Plan;
+use crate::runner::byzantine::ForgedFrame;
+use crate::runner::{Nodes, SimulatedCluster};
 
 /// Unchecked responses to forged frames.
 pub(super) type ForgeryReplies = Arc<Mutex<Vec<(SentForgery, anyhow::Result<Reply>)>>>;

@@ -8,9 +8,9 @@ use hyper::StatusCode;
 use symbolon_core::testkit::{PASSWORD, USER};
 use tokio::sync::Mutex;
 
-use crate::modes::CallResult;
-use crate::modes::calls::HttpCall;
-use crate::modes::client::api::{Api, Session, StatusError};
+use crate::client::CallResult;
+use crate::client::api::{Api, Session, StatusError};
+use crate::runner::HttpCall;
 
 /// The time after which a caller asks a node again that is not ready. It is shorter than the node's `Retry-After`, so
 /// that plans keep their times.

@@ -1,7 +1,6 @@
 //! The simulated host on which all clients and operators run. Each job runs in its own task and connects to nodes
 //! over the simulated network.
 
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use symbolon_core::time::Wall;
@@ -10,12 +9,11 @@ use tokio::sync::mpsc;
 use super::clock::calendar_ms;
 use super::network::PORT;
 use super::socket::Socket;
-use crate::modes::client::api::Api;
-use crate::modes::client::http::{ConnectFuture, Http, HttpConnector, handshake};
+use crate::client::ClientJob;
+use crate::client::api::Api;
+use crate::client::http::{ConnectFuture, Http, HttpConnector, handshake};
 
 pub(super) const CLIENT_HOST: &str = "desk";
-
-type ClientJob = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Submits jobs to the client host.
 pub(super) struct ClientHost(mpsc::UnboundedSender<ClientJob>);

@@ -8,7 +8,7 @@ use symbolon_core::time::Now;
 use symbolon_server::runtime::ports::Clock;
 
 use super::host_state::HostState;
-use crate::modes::simulated::EPOCH_MS;
+use crate::environment::EPOCH_MS;
 
 thread_local! {
     /// The time that the run on this thread has skipped while no node was running. Turmoil's clock does not count it.

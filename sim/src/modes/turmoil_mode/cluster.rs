@@ -17,16 +17,15 @@ use super::clock::CALENDAR_START_MS;
 use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
 use super::{disk, liveness, sessions, socket};
+use crate::active_mutant::ActiveMutant;
 use crate::checks::{Moment, Observation};
+use crate::client::{Admission, CallResult};
+use crate::environment::conditions::NodeFaults;
 use crate::history::Recorder;
-use crate::modes::CallResult;
-use crate::modes::byzantine::{ForgedFrame, MemberSecrets};
-use crate::modes::calls::{CoreCall, HttpCall};
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::nodes::{FaultEnd, Nodes};
-use crate::modes::runner::{NodeFaults, Run, SimulatedCluster, scheduler};
-use crate::plan::action::{Admission, LostSecret, TrustFile};
+use crate::plan::action::{LostSecret, TrustFile};
 use crate::plan::{KeyedRng, Plan, Span};
+use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
+use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, Run, SimulatedCluster, scheduler};
 
 impl TurmoilWorld {
     /// Whether the process runs, and was not asked to end.

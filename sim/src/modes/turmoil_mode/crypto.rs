@@ -10,7 +10,7 @@ use symbolon_core::crypto::{
 };
 
 use super::signing;
-use crate::modes::core_mode::rsa::FakeRsa;
+use crate::environment::rsa::FakeRsa;
 
 /// The cryptography of a node that draws its random numbers from this source.
 pub fn crypto(random: Arc<dyn Random>) -> Crypto {

@@ -15,8 +15,8 @@ use super::clock::true_ms;
 use super::host_state::HostState;
 use super::record::TraceEvent;
 use super::sqlite::SqliteDisk;
+use crate::active_mutant::ActiveMutant;
 use crate::history::WriteOutcome;
-use crate::modes::core_mode::ActiveMutant;
 use crate::modes::simulated::DiskContents;
 use crate::plan::{KeyedRng, Range};
 

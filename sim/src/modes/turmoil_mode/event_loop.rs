@@ -8,9 +8,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::envelope::Cms;
 use symbolon_core::testkit::{self, pins};
-use symbolon_engine::Failure;
 use symbolon_engine::faults::{LinkFaults, Pause};
-use symbolon_engine::{RunMode, panics};
+use symbolon_engine::{Failure, RunMode, panics};
 use symbolon_server::runtime::node::NodeError;
 use turmoil::Sim;
 
@@ -28,14 +27,14 @@ use super::network_faults::NetworkFaults;
 use super::record::{Entry, TraceEvent, TraceLog};
 use super::responses::{Inbox, Uptime};
 use super::sessions::SessionRegistry;
+use crate::active_mutant::ActiveMutant;
 use crate::checks::{DiskContinuity, Moment, Observation, PeerChannel};
+use crate::environment::EPOCH_MS;
 use crate::history::{FrameDecoder, Recorder};
 use crate::model::Batch;
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::nodes::{FaultEnd, Nodes};
-use crate::modes::runner::{Run, SimulatedCluster, conditions, scheduler};
-use crate::modes::simulated::{self, EPOCH_MS};
+use crate::modes::simulated;
 use crate::plan::{Plan, Start};
+use crate::runner::{FaultEnd, Nodes, Run, SimulatedCluster, conditions, scheduler};
 
 /// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;

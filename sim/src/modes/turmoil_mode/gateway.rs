@@ -2,57 +2,25 @@
 //! [`Gateway`], whose requests the client host sends.
 
 use std::cell::{Cell, RefCell};
-use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use std::time::Duration;
 
-use anyhow::{Context as _, Result};
-use symbolon_core::login::operator;
-use symbolon_core::request::{Actor, Question};
-use symbolon_core::state::View;
+use anyhow::Result;
+use symbolon_core::replica::IdentityKeys;
 use symbolon_core::time::Now;
 use symbolon_engine::faults::isolate;
-use tokio::sync::oneshot;
+use symbolon_server::runtime::handle::Handle;
 
 use super::client_host;
 use super::event_loop::TurmoilWorld;
-use super::external::ExternalServices;
 use super::host_state::HostState;
-use super::ldap::LdapConnection;
-use crate::modes::client::api::Api;
-use crate::modes::client::http::{HttpRequest, Reply, TIMEOUT};
-use crate::modes::runner::{phases, responses};
-use crate::modes::{CallResult, Nodes, SimulatedCluster};
+use crate::client::{CallResult, ClientJob, Gateway, GatewayHost, GatewayState, LdapConnection, PeerLinks};
+use crate::environment::ExternalServices;
 use crate::plan::StepAction;
+use crate::runner::{Nodes, SimulatedCluster, phases, responses};
 use crate::scripts::{self, Browsers};
 use crate::workload::Connection;
-
-/// A script's access to the simulated nodes.
-#[derive(Clone)]
-pub struct Gateway(Rc<GatewayState>);
-
-/// The state of the links between a script's node and its peers.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum PeerLinks {
-    #[default]
-    Open,
-    /// Messages are delayed until the links open again, so changes on both sides are concurrent.
-    Delayed,
-    Cut,
-}
-
-/// The state shared between a script and the simulation loop.
-struct GatewayState {
-    places: Vec<Arc<HostState>>,
-    apis: Vec<Api>,
-    at_ms: Cell<u64>,
-    jobs: RefCell<Vec<Pin<Box<dyn Future<Output = ()> + Send>>>>,
-    links: Cell<PeerLinks>,
-    awaits_agreement: Cell<bool>,
-}
 
 /// The running scripts, and the browsers that outlive them.
 #[derive(Default)]
@@ -73,92 +41,30 @@ struct RunningScript {
     call: Pin<Box<dyn Future<Output = Result<CallResult>>>>,
 }
 
-impl Gateway {
-    pub fn nodes(&self) -> usize {
-        self.0.places.len()
+impl GatewayHost for HostState {
+    fn handle(&self) -> Option<Handle> {
+        self.incarnation().handle.clone()
     }
 
-    /// The view from which the node answers callers, while it runs.
-    pub fn view(&self, node: usize) -> Option<Arc<View>> {
-        self.0.places[node].incarnation().handle.as_ref().map(|handle| Arc::clone(&handle.view()))
+    fn now(&self, at_ms: u64) -> Now {
+        self.clock().now(at_ms)
     }
 
-    /// The time by the node's clock.
-    pub fn now(&self, node: usize) -> Now {
-        self.0.places[node].clock().now(self.0.at_ms.get())
+    fn keys(&self) -> IdentityKeys {
+        HostState::keys(self)
     }
 
-    /// The mail and the logout tokens that the node has sent.
-    pub fn outside(&self, node: usize) -> &ExternalServices {
-        &self.0.places[node].outside
+    fn services(&self) -> &ExternalServices {
+        &self.outside
     }
 
-    pub fn links(&self) -> PeerLinks {
-        self.0.links.get()
+    fn trace(&self, at_ms: u64, bytes: &[u8]) {
+        self.record.hash_bytes(at_ms, self.index, bytes);
     }
 
-    pub fn set_links(&self, links: PeerLinks) {
-        self.0.links.set(links);
-    }
-
-    /// Sends one HTTP request, and adds its outcome to the trace of the run.
-    pub async fn send(&self, node: usize, request: HttpRequest) -> Result<Reply> {
-        self.send_within(node, request, TIMEOUT).await
-    }
-
-    pub(crate) async fn send_within(&self, node: usize, request: HttpRequest, timeout: Duration) -> Result<Reply> {
-        let (api, line) = (self.0.apis[node].clone(), format!("{} {}", request.method, request.path));
-        let reply = self.on_client_host(async move { api.http().send_within(&request, timeout).await }).await??;
-        // The metrics include the memory use of the real process.
-        let bytes = if line == "GET /metrics" { 0 } else { reply.body.len() };
-        let outcome = format!("{line}: {}, {bytes} bytes", reply.status);
-        self.0.places[node].record.hash_bytes(self.0.at_ms.get(), node, outcome.as_bytes());
-        Ok(reply)
-    }
-
-    /// Opens a connection to the node's LDAP port.
-    pub fn connect_ldap(&self, node: usize) -> LdapConnection {
-        let (connection, job) = LdapConnection::new(self.0.places[node].name().into());
-        self.0.jobs.borrow_mut().push(Box::pin(job));
-        connection
-    }
-
-    /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.
-    pub async fn ask_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
-        let handle = self.0.places[node].incarnation().handle.clone().context("the node is down")?;
-        Ok(self.on_client_host(async move { handle.ask(Actor::Operator, question, None).await }).await??.0)
-    }
-
-    /// The `Authorization` header of a request from a command on the node's machine.
-    pub fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
-        self.sign_with_nonce(node, request, age_ms, self.0.at_ms.get())
-    }
-
-    pub(crate) fn sign_with_nonce(&self, node: usize, request: &HttpRequest, age_ms: u64, nonce: u64) -> String {
-        let (keys, mut wall) = (self.0.places[node].keys(), self.now(node).wall);
-        wall.0 -= age_ms;
-        let (method, target) = (request.method.as_str(), request.path.as_str());
-        let body = request.body.as_ref().map_or(&[][..], |(_, body)| body);
-        let signed = operator::Request { node: keys.node().0, method, target, body };
-        let nonce = nonce.to_le_bytes();
-        operator::sign(&signed, keys.signer(), wall, std::array::from_fn(|at| nonce[at % nonce.len()]))
-    }
-
-    pub async fn sleep(&self, span_ms: u64) {
-        let end_ms = self.0.at_ms.get() + span_ms;
-        poll_fn(|_| if self.0.at_ms.get() < end_ms { Poll::Pending } else { Poll::Ready(()) }).await;
-    }
-
-    /// Waits until all nodes have the same state and are ready.
-    pub async fn await_agreement(&self) {
-        self.0.awaits_agreement.set(true);
-        poll_fn(|_| if self.0.awaits_agreement.get() { Poll::Pending } else { Poll::Ready(()) }).await;
-    }
-
-    async fn on_client_host<T: Send + 'static>(&self, job: impl Future<Output = T> + Send + 'static) -> Result<T> {
-        let (sender, receiver) = oneshot::channel();
-        self.0.jobs.borrow_mut().push(Box::pin(async move { drop(sender.send(job.await)) }));
-        Ok(receiver.await?)
+    fn connect_ldap(&self) -> (LdapConnection, ClientJob) {
+        let (connection, job) = LdapConnection::new(self.name().into());
+        (connection, Box::pin(job))
     }
 }
 
@@ -171,7 +77,7 @@ impl TurmoilWorld {
             return false;
         };
         let gateway = Gateway(Rc::new(GatewayState {
-            places: self.hosts.clone(),
+            hosts: self.hosts.iter().map(|host| host.clone() as _).collect(),
             apis: self.hosts.iter().map(|place| client_host::api(place.name())).collect(),
             at_ms: Cell::new(self.at_ms),
             jobs: RefCell::default(),

@@ -22,9 +22,11 @@ use super::network_faults::NetworkFaults;
 use super::record::TraceEvent;
 use super::requests::CountingListener;
 use super::sessions::NodeSessions;
+use crate::active_mutant::ActiveMutant;
 use crate::checks::DiskContinuity;
-use crate::modes::mutant::ActiveMutant;
+use crate::environment;
 use crate::modes::simulated;
+use crate::scripts::jobs;
 
 const BOOT_STREAM: u64 = 202;
 /// The most connections to a node at one time.
@@ -124,7 +126,7 @@ struct SeededEntropy(Arc<HostState>);
 impl Entropy for SeededEntropy {
     fn seed(&self) -> [u8; 32] {
         let rng = self.0.rng.at_ms(true_ms()).at(BOOT_STREAM).at(self.0.incarnation().number).at(true_ms());
-        simulated::bytes(rng)
+        environment::bytes(rng)
     }
 }
 
@@ -144,7 +146,7 @@ impl BlockingPool for InlinePool {
             let (app, token) = (app.clone(), text.clone());
             self.0.record.add(true_ms(), self.0.index, TraceEvent::LogoutSent { app, token });
         }
-        Box::pin(std::future::ready(Some(simulated::work(work))))
+        Box::pin(std::future::ready(Some(jobs::work(work))))
     }
 
     fn run(&self, job: Box<dyn FnOnce() + Send>) {

@@ -14,20 +14,20 @@ use symbolon_server::runtime::handle::Handle;
 use symbolon_server::runtime::node::NodeError;
 use tokio::sync::watch;
 
+use super::crypto;
 use super::disk::TurmoilDisk;
-use super::external::ExternalServices;
 use super::keyring::Keyring;
 use super::record::TraceLog;
 use super::rng::ReseedableRng;
 use super::sessions::{self, SessionRegistry};
 use super::sqlite::SqliteDisk;
-use super::{config_file, crypto};
+use crate::active_mutant::ActiveMutant;
 use crate::coverage::Tally;
-use crate::modes::core_mode::{self, crypto::SeededRandom};
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::outages::AppOutages;
+use crate::environment::crypto::SeededRandom;
+use crate::environment::{self, ExternalServices, config_file};
 use crate::modes::simulated::{self, Clock};
 use crate::plan::{KeyedRng, Plan};
+use crate::runner::AppOutages;
 
 pub(super) struct HostState {
     pub index: usize,
@@ -87,7 +87,7 @@ impl HostState {
         let source = Arc::new(SeededRandom::new(rng.at(100).word()));
         let crypto = match plan.real_cryptography {
             true => crypto::crypto(source.clone()),
-            false => core_mode::crypto::crypto(source.clone()),
+            false => environment::crypto::crypto(source.clone()),
         };
         let (keyring, mut config) = (Keyring::new(plan.link, index), simulated::config(plan, index, "whole", "http"));
         if keyring.has_port() {

@@ -11,11 +11,12 @@ use ldap3_proto::proto::{LdapMsg, LdapOp};
 use symbolon_server::config::LdapSettings;
 use symbolon_server::ldap::{LdapServer, TlsMode};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio_util::codec::{Decoder, Encoder};
 
 use super::network::SimListener;
 use super::socket::Socket;
+use crate::client::{Exchange, LdapConnection};
 
 const PORT: u16 = 389;
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -27,11 +28,6 @@ pub(super) async fn server() -> LdapServer {
     let listener = SimListener::bind_to(PORT).await.expect("no other listener has this port");
     LdapServer::new(settings).with_port(listener, TlsMode::StartTls)
 }
-
-type Exchange = (LdapMsg, oneshot::Sender<Result<Vec<LdapMsg>>>);
-
-/// A connection to a node's LDAP port. Dropping it closes the socket.
-pub struct LdapConnection(mpsc::UnboundedSender<Exchange>);
 
 impl LdapConnection {
     /// A connection, and the job that owns its socket. Turmoil requires that the job runs on a simulated host.
@@ -45,13 +41,6 @@ impl LdapConnection {
             }
         };
         (LdapConnection(sender), job)
-    }
-
-    /// Sends a request, and returns its entries followed by its final response.
-    pub async fn send(&self, request: LdapMsg) -> Result<Vec<LdapMsg>> {
-        let (reply, responses) = oneshot::channel();
-        self.0.send((request, reply)).ok();
-        responses.await.context("the node refuses the LDAP connection")?
     }
 }
 

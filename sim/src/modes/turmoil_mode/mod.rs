@@ -8,15 +8,12 @@ mod capture;
 mod client_host;
 mod clock;
 mod cluster;
-mod config_file;
 mod crypto;
 mod disk;
 mod event_loop;
-mod external;
 mod gateway;
 mod host;
 mod host_state;
-mod join;
 mod keyring;
 mod ldap;
 mod liveness;
@@ -30,19 +27,11 @@ mod rng;
 mod run;
 mod sessions;
 mod signing;
-mod smtp;
 mod socket;
 mod sqlite;
 
-pub(crate) use self::smtp::MailFault;
 pub use crypto::crypto;
-pub use gateway::{Gateway, PeerLinks};
-pub use join::join;
-pub use ldap::LdapConnection;
 pub use run::{Outcome, inspect, play, run, run_with_check, run_with_mutant};
-pub(crate) use symbolon_server::cluster::join::read as read_invitation;
-pub(crate) use symbolon_server::http::route_list;
-pub(crate) use symbolon_server::mail::message::Message;
 
 use super::UnsupportedPlan;
 use crate::plan::{Plan, StepAction};
@@ -55,3 +44,5 @@ pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
 // Released names.
 #[doc(hidden)]
 pub use self::{run_with_mutant as run_planted, unsupported as cannot};
+#[doc(hidden)]
+pub use crate::client::{Gateway, LdapConnection, PeerLinks, join};

@@ -21,7 +21,7 @@ use super::network_faults::{ExchangeFaults, NetworkFaults, bytes_of};
 use super::record::TraceEvent;
 use super::socket::Socket;
 use crate::checks::PeerChannel;
-use crate::modes::runner::conditions::transfer_ms;
+use crate::environment::conditions::transfer_ms;
 
 /// The port on which every node listens.
 pub(super) const PORT: u16 = 80;

@@ -10,11 +10,11 @@ use symbolon_engine::faults::{LinkFaults, MessageKeys, MessageRates};
 use symbolon_server::runtime::ports::{Payload, PeerRequest};
 
 use super::rng::ReseedableRng;
+use crate::environment::conditions::{HostFaults, transfer_ms};
 use crate::modes::links::LinkQueues;
 use crate::modes::message_faults::message_rates;
-use crate::modes::runner::conditions::{HostFaults, transfer_ms};
-use crate::plan::action::flip_bit;
 use crate::plan::{KeyedRng, Plan};
+use crate::runner::actions::flip_bit;
 
 const LINK_STREAM: u64 = 300;
 const MAX_CAPTURED_FRAMES: usize = 48;

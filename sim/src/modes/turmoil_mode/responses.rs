@@ -7,9 +7,9 @@ use anyhow::Result;
 use super::caller::{HttpCaller, status};
 use super::event_loop::TurmoilWorld;
 use crate::checks::Failure;
-use crate::modes::client::http::TimeoutError;
-use crate::modes::runner::responses;
-use crate::modes::{CallResult, Nodes};
+use crate::client::CallResult;
+use crate::client::http::TimeoutError;
+use crate::runner::{Nodes, responses};
 
 /// The name of the check that fails when a running node leaves a call unanswered.
 const CHECK_NAME: &str = "answers";

@@ -3,12 +3,12 @@
 use symbolon_engine::{Reseed, RunMode};
 
 use super::event_loop::TurmoilWorld;
+use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
 use crate::model::LogicalOutcome;
 use crate::modes::Step;
-use crate::modes::mutant::ActiveMutant;
-use crate::modes::runner::phases::{self, Verdict};
 use crate::plan::Plan;
+use crate::runner::phases::{self, Verdict};
 
 #[derive(Clone, Debug)]
 pub struct Outcome {

@@ -1,18 +1,8 @@
 //! Actions that manage membership, the wrapping key and signing keys.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hyper::Method;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use symbolon_core::admin::{self, RotateSigningKey, SetWrappingKey, SubmitStatements, WithdrawSigningKey};
-use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{Statement, StatementKind};
-use symbolon_core::time::Wall;
 
-use super::{Action, ActionDefinition, TrueFlag};
-use crate::modes::{Call, NameBindings, StepRequest};
-use crate::plan::{NodeSelector, Plan};
+use super::TrueFlag;
 
 /// Sets a 32-byte wrapping key on each node of the step. The simulator generates the key on first use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,98 +51,4 @@ pub struct WithdrawKey {
     /// The node whose signing key is withdrawn.
     #[serde(rename = "withdraw-key")]
     pub of: String,
-}
-
-impl ActionDefinition for SetClusterKey {
-    fn action(&self) -> Action<'_> {
-        Action::new("set a wrapping key")
-    }
-
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let key = names.keys.get(&self.key)?;
-        let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
-        let question = SetWrappingKey { key: (*key).into() };
-        Some(StepRequest::operator(question, Method::PUT, "/api/admin/keys/cluster", body))
-    }
-}
-
-impl ActionDefinition for SeedAll {
-    fn action(&self) -> Action<'_> {
-        Action::new("exchange public keys and pin all peers").with_effect(move |nodes, node| {
-            match nodes.answers(node) {
-                true => nodes.pin_peers(node),
-                false => nodes.skip("the node is down or paused"),
-            }
-        })
-    }
-}
-
-impl ActionDefinition for Expel {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("expel {}", self.node))
-            .node(&self.node)
-            .simulated_only(Some("live clusters have no cluster key"))
-    }
-
-    /// An expelled node never comes back, so it must not be among the nodes that heal.
-    fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
-        let heals = plan.place(&self.node).is_some_and(|index| plan.heals(index));
-        heals.then(|| {
-            format!("{} is expelled permanently and cannot heal; list only the other nodes in `heals`", self.node)
-        })
-    }
-
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let (nodes, key) = names.members.as_ref()?;
-        let node = *nodes.get(&self.node).or_else(|| names.newcomers.get(&self.node))?;
-        let kind = |other: &NodeId| if *other == node { StatementKind::Remove } else { StatementKind::Admit };
-        let sign = |other: &NodeId| Statement::sign(&**key, &key.public(), (kind(other), *other), None, Wall(0));
-        let said: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(sign).collect();
-        let texts: Vec<String> = said.iter().map(|said| URL_SAFE_NO_PAD.encode(said.to_bytes())).collect();
-        let body = json!({ "statements": texts });
-        let ask = StepRequest::operator(
-            SubmitStatements(said.clone()),
-            Method::POST,
-            "/api/admin/members/statements",
-            body,
-        );
-        Some(ask.observed_as(Call::Expel { node, said }))
-    }
-}
-
-impl ActionDefinition for Leave {
-    fn action(&self) -> Action<'_> {
-        Action::new("leave the cluster").simulated_only(Some("live clusters have no cluster key"))
-    }
-
-    fn problem(&self, plan: &Plan, on: &NodeSelector) -> Option<String> {
-        let heals = on.resolve(&plan.nodes).ok()?.into_iter().any(|node| plan.heals(node));
-        heals.then(|| "a node that leaves cannot heal; list only the other nodes in `heals`".into())
-    }
-
-    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::operator(admin::Leave, Method::POST, "/api/admin/members/leave", Value::Null))
-    }
-}
-
-impl ActionDefinition for RotateKey {
-    fn action(&self) -> Action<'_> {
-        Action::new("rotate the signing key")
-    }
-
-    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::operator(RotateSigningKey, Method::POST, "/api/admin/keys/rotate", Value::Null))
-    }
-}
-
-impl ActionDefinition for WithdrawKey {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("withdraw the signing key of {}", self.of)).node(&self.of)
-    }
-
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let kid = names.signer.clone()?;
-        let path = format!("/api/admin/keys/{kid}");
-        Some(StepRequest::operator(WithdrawSigningKey { kid }, Method::DELETE, path, Value::Null))
-    }
 }

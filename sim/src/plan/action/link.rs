@@ -3,8 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::network::link;
-use super::{Action, ActionDefinition, TrueFlag, for_suffix};
+use super::TrueFlag;
 use crate::plan::Span;
 
 /// The nodes of the step take the next of three steps in a rotation of the link secret. First they accept the new
@@ -58,52 +57,4 @@ pub struct Intrude {
     /// Whether the attacker has the link secret, but gives the ids of both ends the other way round.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub swapped: bool,
-}
-
-impl ActionDefinition for RollSecret {
-    fn action(&self) -> Action<'_> {
-        Action::new("advance the link secret rotation")
-            .needs_port()
-            .with_effect(move |nodes, node| nodes.roll_secret(node))
-    }
-}
-
-impl ActionDefinition for LoseSecret {
-    fn action(&self) -> Action<'_> {
-        let what = match self.what {
-            LostSecret::Absent => "restart without the link secret",
-            LostSecret::Wrong => "use an incorrect link secret",
-        };
-        Action::new(format!("{what}{}", for_suffix(self.lasts))).needs_port().with_effect(move |nodes, node| {
-            let loss = nodes.lose_secret(node, self.what);
-            nodes.after(self.lasts, move |nodes| nodes.find_secret(node, Some(loss)));
-        })
-    }
-}
-
-impl ActionDefinition for Relay {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("attacker intercepts the link to {}{}", self.to, for_suffix(self.lasts)))
-            .needs_port()
-            .node(&self.to)
-            .with_effect(move |nodes, node| {
-                let links = link(nodes, node, &self.to);
-                nodes.relay(&links, true);
-                nodes.after(self.lasts, move |nodes| nodes.relay(&links, false));
-            })
-    }
-}
-
-impl ActionDefinition for Intrude {
-    fn action(&self) -> Action<'_> {
-        let how = if self.swapped { "with swapped IDs" } else { "without the secret" };
-        Action::new(format!("attacker connects to {} as this node, {how}", self.to))
-            .needs_port()
-            .node(&self.to)
-            .with_effect(move |nodes, node| {
-                for (from, to) in link(nodes, node, &self.to) {
-                    nodes.intrude(from, to, self.swapped);
-                }
-            })
-    }
 }

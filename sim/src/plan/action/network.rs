@@ -1,12 +1,9 @@
 //! Network faults: partitions, one-way cuts, delayed messages, and replayed or forged frames.
 
 use serde::{Deserialize, Serialize};
-use symbolon_core::config::MAX_FRAME_BYTES;
-use symbolon_engine::faults;
 
-use super::{Action, ActionDefinition, NameRef, TrueFlag, for_suffix};
-use crate::modes::{Links, Nodes};
-use crate::plan::{KeyedRng, NodeSelector, Plan, Span};
+use super::TrueFlag;
+use crate::plan::Span;
 
 /// Nodes of different groups cannot reach each other; a node in several groups is a bridge, one in no group is alone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,112 +72,4 @@ pub enum Forgery {
     Truncated,
     /// A valid frame with some altered bytes.
     Tampered,
-}
-
-impl Partition {
-    /// The links that are cut.
-    fn links(&self, nodes: &[String]) -> Links {
-        let indices = |group: &Vec<String>| (0..nodes.len()).filter(|node| group.contains(&nodes[*node])).collect();
-        faults::partition(&self.groups.iter().map(indices).collect::<Vec<_>>(), nodes.len())
-    }
-}
-
-pub(super) fn link(nodes: &dyn Nodes, node: usize, to: &str) -> Links {
-    faults::one_way(&[node], nodes.plan().place(to).as_slice())
-}
-
-/// Cuts links, for a limited time if one is given.
-fn sever(nodes: &mut dyn Nodes, links: Links, lasts: Option<Span>) {
-    let cut = nodes.sever(&links);
-    nodes.after(lasts, move |nodes| nodes.mend(&links, cut));
-}
-
-/// Flips one bit.
-pub fn flip_bit(frame: &mut [u8], rng: KeyedRng) {
-    let at = rng.at(8).below(frame.len() as u64) as usize;
-    if let Some(byte) = frame.get_mut(at) {
-        *byte ^= 1 << rng.at(9).below(8);
-    }
-}
-
-impl ActionDefinition for Partition {
-    fn action(&self) -> Action<'_> {
-        let groups: Vec<_> = self.groups.iter().map(|group| group.join(" ")).collect();
-        Action::new(format!("partition {}{}", groups.join(" | "), for_suffix(self.lasts)))
-            .names(self.groups.iter().flatten().map(|node| NameRef::Node(node)).collect())
-            .once()
-            .with_effect(move |nodes, _| {
-                let links = self.links(&nodes.plan().nodes);
-                sever(nodes, links, self.lasts);
-            })
-    }
-
-    fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
-        let is_valid = !self.groups.is_empty() && self.groups.iter().all(|group| !group.is_empty());
-        (!is_valid).then(|| {
-            "`partition` requires non-empty groups of nodes, such as partition = [[\"n1\"], [\"n2\", \"n3\"]]".into()
-        })
-    }
-}
-
-impl ActionDefinition for Cut {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("cut the link to {}{}", self.to, for_suffix(self.lasts))).node(&self.to).with_effect(
-            move |nodes, node| {
-                let links = link(nodes, node, &self.to);
-                sever(nodes, links, self.lasts);
-            },
-        )
-    }
-}
-
-impl ActionDefinition for Clog {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("delay messages to {}{}", self.to, for_suffix(self.lasts))).node(&self.to).with_effect(
-            move |nodes, node| {
-                let links = link(nodes, node, &self.to);
-                nodes.clog(&links);
-                nodes.after(self.lasts, move |nodes| nodes.unclog(&links));
-            },
-        )
-    }
-}
-
-impl ActionDefinition for Heal {
-    fn action(&self) -> Action<'_> {
-        Action::new("heal all links").once().with_effect(move |nodes, _| nodes.mend_all())
-    }
-}
-
-impl ActionDefinition for Replay {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("replay an old frame ({} before the latest)", self.back))
-            .with_effect(move |nodes, node| nodes.replay(node, self.back))
-    }
-}
-
-impl ActionDefinition for Forge {
-    fn action(&self) -> Action<'_> {
-        let what = match self.what {
-            Forgery::Noise => "inject random bytes as a frame",
-            Forgery::Oversized => "inject an oversized frame",
-            Forgery::Truncated => "inject a truncated frame",
-            Forgery::Tampered => "inject a tampered frame",
-        };
-        Action::new(what).with_effect(move |nodes, node| {
-            let rng = nodes.chance(node);
-            let mut bytes = nodes.heard(0).unwrap_or_default();
-            match self.what {
-                Forgery::Noise => {
-                    bytes = (0..rng.at(0).below(2000)).map(|at| rng.at(1).at(at).word() as u8).collect();
-                }
-                Forgery::Oversized => bytes = vec![0x30; MAX_FRAME_BYTES + 1],
-                Forgery::Truncated => bytes.truncate(rng.at(2).below(bytes.len() as u64) as usize),
-                Forgery::Tampered => {
-                    (0..rng.at(3).between(1, 8)).for_each(|at| flip_bit(&mut bytes, rng.at(4).at(at)));
-                }
-            }
-            nodes.throw(node, bytes);
-        })
-    }
 }

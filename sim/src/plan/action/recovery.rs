@@ -2,12 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, ActionDefinition, NameRef, StepAction, TrueFlag, for_suffix};
-use crate::checks::RecoveryStep;
-use crate::modes::runner::recovery;
+use super::{StepAction, TrueFlag};
 use crate::plan::Span;
-
-const NOT_LIVE: &str = "recovery commands require a simulated node; use a simulated mode";
 
 /// The process ends at once, and the operator restores a backup, which marks the database as unconfirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,51 +43,5 @@ impl StepAction {
             self,
             StepAction::LoseDisk(_) | StepAction::TearDisk(_) | StepAction::RestoreBackup(_) | StepAction::Restore(_)
         )
-    }
-}
-
-impl ActionDefinition for Restore {
-    fn action(&self) -> Action<'_> {
-        let machine = if self.new_machine { " on a new machine" } else { "" };
-        Action::new(format!("restore the backup {}{machine}{}", self.backup, for_suffix(self.lasts)))
-            .needs("backup", &self.backup)
-            .simulated_only(Some(NOT_LIVE))
-            .with_effect(move |nodes, node| {
-                if !nodes.exchange_disk(node, Some(&self.backup)) {
-                    return nodes.skip("no such backup");
-                }
-                if let Some(stage) = nodes.stage().filter(|_| self.new_machine) {
-                    stage.restore_members(node, &self.backup);
-                    let run = stage.run_mut();
-                    run.serving.note_new_machine(&run.plan, node);
-                }
-                nodes.mark_restored(node);
-                recovery::observe(nodes, node, RecoveryStep::Restored);
-                nodes.after(self.lasts, move |nodes| nodes.start(node));
-            })
-    }
-}
-
-impl ActionDefinition for AcceptDatabase {
-    fn action(&self) -> Action<'_> {
-        Action::new("accept the database").simulated_only(Some(NOT_LIVE)).with_effect(|nodes, node| {
-            match nodes.answers(node) {
-                true => recovery::accept(nodes, node),
-                false => nodes.refuse("the node is not responding"),
-            }
-        })
-    }
-}
-
-impl ActionDefinition for ResumeNode {
-    fn action(&self) -> Action<'_> {
-        let except = self.from.as_ref().map(|peer| format!(" other than {peer}")).unwrap_or_default();
-        Action::new(format!("stop waiting for peers{except}"))
-            .names(self.from.iter().map(|peer| NameRef::Node(peer)).collect())
-            .simulated_only(Some(NOT_LIVE))
-            .with_effect(|nodes, node| match nodes.stage().filter(|stage| stage.answers(node)) {
-                Some(stage) => recovery::resume(stage, node, self.from.as_deref()),
-                None => nodes.refuse("the node is not responding"),
-            })
     }
 }

@@ -1,15 +1,10 @@
 //! The action that runs a scripted operation on a converged cluster and checks every response.
 
-use anyhow::bail;
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
-use super::{Action, ActionDefinition};
-use crate::modes::{NameBindings, StepRequest};
-use crate::plan::{NodeSelector, Plan};
-use crate::scripts::{self, App, ScriptUser, Task, Transport};
-
-const SIMULATED_ONLY: &str =
-    "model-checked operations query a node at future times, so they require a simulated mode";
+use super::Task;
 
 /// Waits for convergence, then runs one task. The user and the app are created if they are missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,22 +21,51 @@ pub struct Errand {
     pub variant: u64,
 }
 
-impl ActionDefinition for Errand {
-    fn action(&self) -> Action<'_> {
-        let title = self.task.title().replace("PERSON", &self.person.to_string());
-        Action::new(title.replace("APP", &self.app.to_string())).simulated_only(Some(SIMULATED_ONLY))
-    }
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum App {
+    /// The app that sends its secret in the `Authorization` header and needs no PKCE. Its ID tokens contain the user's
+    /// claims, and its `groups` claim is limited to one group.
+    #[default]
+    Wiki,
+    /// The app that sends its secret in the form body, needs the user's consent, and gets pairwise subjects.
+    Shop,
+    /// A public client, whose refresh tokens rotate.
+    Phone,
+    /// A public client with DPoP.
+    Wallet,
+    /// The app that follows FAPI 2.0: it uses `private_key_jwt`, pushed authorization requests and DPoP.
+    Bank,
+    /// The app that authenticates with a TLS client certificate, to which its access tokens are bound.
+    Kiosk,
+    /// The service for which the apps above get tokens. It exchanges them for tokens for [`App::Stock`].
+    Orders,
+    Stock,
+    /// A properly registered client that presents the codes and tokens of other apps.
+    #[serde(skip_deserializing)]
+    Stranger,
+    /// The client that may introspect every token.
+    #[serde(skip_deserializing)]
+    Auditor,
+}
 
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::new(
-            (self.clone(), names.ledger.clone()),
-            |replica, (errand, ledger)| scripts::run(Transport::Core(replica), errand, ledger),
-            |_, _| async { bail!(SIMULATED_ONLY) },
-        ))
+impl fmt::Display for App {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
     }
+}
 
-    fn problem(&self, plan: &Plan, on: &NodeSelector) -> Option<String> {
-        let is_on_one = on.resolve(&plan.nodes).is_ok_and(|nodes| nodes.len() == 1);
-        (!is_on_one).then(|| "an operation runs on exactly one node; add a key such as on = \"n1\"".to_owned())
+/// A user in scripts. One name is a prefix of the other, to catch lookups that match by prefix.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ScriptUser {
+    #[default]
+    Jan,
+    Jana,
+}
+
+impl fmt::Display for ScriptUser {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
     }
 }

@@ -1,10 +1,7 @@
 //! Actions that issue, introspect and revoke client tokens.
 
 use serde::{Deserialize, Serialize};
-use symbolon_core::oauth::{self, Introspection, IssueToken};
 
-use super::{Action, ActionDefinition, NameRef};
-use crate::modes::{Call, CallResult, Issued, NameBindings, StepRequest, client_request};
 use crate::plan::IntrospectingClient;
 
 /// Gets an access token by client credentials.
@@ -33,81 +30,4 @@ pub struct Introspect {
 pub struct Revoke {
     #[serde(rename = "revoke")]
     pub token: String,
-}
-
-impl ActionDefinition for Token {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("issue token {} to {}", self.token, self.client))
-            .with_subject(format!("client {}", self.client))
-            .needs("client", &self.client)
-            .creates("token", &self.token)
-    }
-
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let client = names.client(&self.client)?.clone();
-        let (name, id) = (self.token.clone(), client.id.clone());
-        let ask = StepRequest::new(
-            (client, self.scope.clone()),
-            |replica, (client, scope)| async move {
-                let mut form = vec![("grant_type", "client_credentials")];
-                form.extend(scope.as_deref().map(|scope| ("scope", scope)));
-                let issued = replica.ask(IssueToken(client_request(&client, form))).await?;
-                Ok(CallResult::Token(issued.sign().access_token))
-            },
-            |api, (client, scope)| async move { api.token(&client, scope.as_deref()).await.map(CallResult::Token) },
-        );
-        Some(ask.on_success(move |names, result| {
-            if let CallResult::Token(value) = result {
-                names.tokens.insert(name, Issued { value: value.clone(), client: id });
-            }
-        }))
-    }
-}
-
-impl ActionDefinition for Introspect {
-    fn action(&self) -> Action<'_> {
-        let by = self.by.iter().map(|by| NameRef::Needs("client", by));
-        Action::new(format!("introspect token {}", self.token))
-            .names(std::iter::once(NameRef::Needs("token", &self.token)).chain(by).collect())
-    }
-
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let token = names.tokens.get(&self.token)?;
-        let by = self.by.as_ref().map_or_else(|| names.clients.get(&token.client), |by| names.client(by))?;
-        Some(StepRequest::new(
-            (by.clone(), token.value.clone()),
-            |replica, (client, token)| async move {
-                let question = oauth::Introspect::new(client_request(&client, vec![("token", &token)]));
-                let found = replica.ask(question).await?;
-                Ok(CallResult::Active(matches!(found, Introspection::Active(_))))
-            },
-            |api, (client, token)| async move { api.introspect(&client, &token).await.map(CallResult::Active) },
-        ))
-    }
-}
-
-impl ActionDefinition for Revoke {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("revoke token {}", self.token)).needs("token", &self.token)
-    }
-
-    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let token = names.tokens.get(&self.token)?;
-        Some(
-            StepRequest::new(
-                (names.clients.get(&token.client)?.clone(), token.value.clone()),
-                |replica, (client, token)| async move {
-                    replica.ask(oauth::Revoke::new(client_request(&client, vec![("token", &token)]))).await?;
-                    Ok(CallResult::Done)
-                },
-                |api, (client, token)| async move {
-                    api.form("/revoke", &client, vec![("token", &token)])
-                        .await?
-                        .succeeded()
-                        .map(|()| CallResult::Done)
-                },
-            )
-            .observed_as(Call::Revoke(token.value.clone())),
-        )
-    }
 }

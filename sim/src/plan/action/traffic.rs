@@ -2,11 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, ActionDefinition, NameRef};
-use crate::plan::{NodeSelector, Plan, Span};
-
-/// The most loops that one traffic step may run at a time.
-const MAX_LOOPS: usize = 256;
+use crate::plan::Span;
 
 /// Token traffic across the nodes of the step. Only live mode supports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,17 +28,5 @@ impl Traffic {
     /// How long the traffic lasts, in a short run or in a full one.
     pub fn lasts(&self, short: bool) -> Span {
         self.short.filter(|_| short).unwrap_or(self.span)
-    }
-}
-
-impl ActionDefinition for Traffic {
-    fn action(&self) -> Action<'_> {
-        Action::new(format!("generate traffic from {} clients", self.clients.len()))
-            .names(self.clients.iter().map(|client| NameRef::Needs("client", client)).collect())
-    }
-
-    fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
-        let is_valid = (1..=MAX_LOOPS).contains(&self.loops) && !self.clients.is_empty();
-        (!is_valid).then(|| format!("`traffic` requires at least one client, and `loops` between 1 and {MAX_LOOPS}"))
     }
 }

@@ -7,7 +7,7 @@ use symbolon_core::time::Wall;
 
 use super::sign_in::AnswerOf;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 use crate::scripts::keys::base64url;
 
 /// For this long after signing in, a browser may make the most powerful changes.

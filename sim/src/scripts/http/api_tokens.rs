@@ -7,7 +7,7 @@ use symbolon_core::state::{TokenGrant, TokenRole};
 use super::roles::HELP_DESK;
 use super::sign_in::AnswerOf;
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 use crate::scripts::api_tokens::TrackedToken;
 
 const PAGE: &str = "/ui/settings/tokens";

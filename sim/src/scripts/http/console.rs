@@ -1,8 +1,8 @@
 //! A script that submits the console's larger forms and verifies the stored values through the admin API.
 
 use super::*;
-use crate::modes::ADMINS;
-use crate::modes::client::api::basic;
+use crate::client::ADMINS;
+use crate::client::api::basic;
 use crate::scripts::apps::GROUPS;
 use crate::scripts::request::Request;
 

@@ -8,7 +8,7 @@ use super::oauth::CONSENT;
 use super::roles::OWN_PASSWORD;
 use super::sign_in::{SECOND_FACTOR_PATH, SIGN_IN};
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 use crate::scripts::authorization::{parameters, response_param};
 use crate::scripts::codes::VERIFIER;
 use crate::scripts::keys::claims_of;
@@ -106,7 +106,7 @@ impl BrowserFlow<'_> {
     }
 
     fn as_app(&self, request: Request) -> Request {
-        Request { authorization: Some(crate::modes::client::api::basic(&self.name, SECRET)), ..request }
+        Request { authorization: Some(crate::client::api::basic(&self.name, SECRET)), ..request }
     }
 
     /// Tries the other forms of an authorization request in a browser that is signed in.

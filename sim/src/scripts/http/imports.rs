@@ -7,7 +7,7 @@ use symbolon_core::oauth::Authorize;
 use super::imported_hashes::salted_sha256;
 use super::mail::{DELIVERY_MS, FORGOT};
 use super::*;
-use crate::modes::ADMINS;
+use crate::client::ADMINS;
 use crate::scripts::apps::GROUPS;
 use crate::scripts::authorization::{parameters, response_param};
 use crate::scripts::keys::{Key, base64url};

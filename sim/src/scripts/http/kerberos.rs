@@ -8,7 +8,8 @@ use symbolon_core::testkit::kerberos::TokenFraming;
 use super::browser::SESSION;
 use super::sign_in::SIGN_IN;
 use super::*;
-use crate::scripts::kerberos::{REALM, USERS, ticket};
+use crate::environment::kerberos::{USERS, ticket};
+use crate::scripts::kerberos::REALM;
 
 const SIGN_IN_PATH: &str = "/ui/sign-in/kerberos";
 const USER: &str = USERS[0];

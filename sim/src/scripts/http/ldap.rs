@@ -15,7 +15,7 @@ use symbolon_core::login::{CreateAppPassword, LogIn};
 
 use super::roles::OWN_PASSWORD;
 use super::*;
-use crate::modes::turmoil_mode::LdapConnection;
+use crate::client::LdapConnection;
 
 /// The wrong passwords that a node allows for one user.
 const GUESSES: usize = 10;

@@ -4,7 +4,7 @@ use symbolon_core::testkit::USER;
 
 use super::roles::{HELP_DESK, OWN_PASSWORD};
 use super::*;
-use crate::modes::turmoil_mode::Message;
+use crate::client::Message;
 
 /// The mails that a user gets in a row for a forgotten password.
 const REMINDERS: usize = 3;

@@ -50,9 +50,9 @@ use self::browser::Browser;
 use self::page::Page;
 pub use self::routes::check_route_table;
 use super::*;
-use crate::modes::client::http::HttpRequest;
-use crate::modes::core_mode::crypto::{SeededRandom, crypto};
-use crate::modes::turmoil_mode::{Gateway, PeerLinks};
+use crate::client::http::HttpRequest;
+use crate::client::{Gateway, PeerLinks};
+use crate::environment::crypto::{SeededRandom, crypto};
 use crate::plan::KeyedRng;
 
 /// The pause before a request is repeated after a 503, and the most repetitions. A node returns 503 for names that it

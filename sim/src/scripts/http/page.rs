@@ -3,8 +3,8 @@
 use hyper::HeaderMap;
 
 use super::*;
-use crate::modes::client::browser::between;
-use crate::modes::client::http::Reply;
+use crate::client::browser::between;
+use crate::client::http::Reply;
 
 /// The most characters of a URL or a body that a failure message repeats.
 const EXCERPT_CHARS: usize = 100;

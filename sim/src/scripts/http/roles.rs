@@ -9,8 +9,8 @@ use super::browser::SESSION;
 use super::routes::{self, Access, Route};
 use super::sign_in::SIGN_IN;
 use super::*;
-use crate::modes::ADMINS;
-use crate::modes::client::api::segment;
+use crate::client::ADMINS;
+use crate::client::api::segment;
 use crate::scripts::ledger::MARGIN_S;
 use crate::scripts::request::Request;
 

@@ -408,9 +408,8 @@ fn pattern(method: &Method, path: &str) -> String {
 
 /// Checks that the table lists exactly the routes of the node's router.
 pub fn check_route_table() -> Result<()> {
-    static SERVED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-        crate::modes::turmoil_mode::route_list().iter().map(|(method, path)| pattern(method, path)).collect()
-    });
+    static SERVED: LazyLock<BTreeSet<String>> =
+        LazyLock::new(|| crate::client::route_list().iter().map(|(method, path)| pattern(method, path)).collect());
     compare(&SERVED)
 }
 

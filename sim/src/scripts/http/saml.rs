@@ -9,7 +9,7 @@ use symbolon_core::request::Refusal;
 use super::browser::SESSION;
 use super::sign_in::SIGN_IN;
 use super::*;
-use crate::modes::client::browser::between;
+use crate::client::browser::between;
 use crate::scripts::request::Request;
 use crate::scripts::sessions::BrowserSession;
 

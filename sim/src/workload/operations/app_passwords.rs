@@ -5,7 +5,7 @@ use std::time::Duration;
 use symbolon_core::login::{CreateAppPassword, RevokeAppPasswords};
 
 use super::*;
-use crate::modes::client::api::basic;
+use crate::client::api::basic;
 use crate::workload::credential::Condition;
 
 pub(super) const OPERATIONS: &[Operation] = &[

@@ -8,7 +8,7 @@ use super::admin::Response;
 use super::oauth::{ACCESS_TOKEN, kid_of};
 use super::*;
 use crate::checks::{Moment, Observation, RecoveryStep};
-use crate::modes::turmoil_mode::read_invitation;
+use crate::client::read_invitation;
 use crate::scripts::keys::base64url;
 use crate::workload::model::Model;
 

@@ -7,7 +7,7 @@ use super::edits::Target;
 use super::general_settings::forbids_address_changes;
 use super::links::LINK;
 use super::*;
-use crate::modes::turmoil_mode::MailFault;
+use crate::environment::MailFault;
 
 /// How long the mail server fails, and the time until a node has tried each of them again.
 const OUTAGE_MS: u64 = 12_000;

@@ -6,7 +6,7 @@ use symbolon_core::apps::ldap::{Bind, Binding, ConfirmBind, Dn};
 use super::app_passwords::APP_PASSWORD;
 use super::sessions::PASSWORD;
 use super::*;
-use crate::modes::turmoil_mode::LdapConnection;
+use crate::client::LdapConnection;
 use crate::scripts::http::ldap::{self, send_once, user_dn};
 
 pub(super) const OPERATIONS: &[Operation] = &[

@@ -35,13 +35,13 @@ use symbolon_core::state::CredentialKind;
 use self::admin::api;
 pub(super) use self::authority::administer;
 pub(super) use self::cluster::observe_recovery;
-pub(crate) use self::providers::provider_response;
 pub(super) use self::providers::provider_settings;
 use super::client::{Client, Fault, OperationError, OperationFuture, Outcome};
 use super::credential::*;
 use super::population::*;
 use super::request::Request;
-use crate::modes::client::http::HttpRequest;
+use crate::client::browser::{last_segment, parameter, query_of};
+use crate::client::http::HttpRequest;
 use crate::scripts::http::page::Page;
 use crate::scripts::http::{get, post_encoded, post_form, text_in};
 use crate::scripts::{DAY_S, HOUR_S, MINUTE_S};
@@ -209,18 +209,4 @@ fn refuse_unless(is_accepted: bool, why: impl Into<String>) -> Outcome {
 /// Fails the run unless a response has a property that does not depend on the state of the cluster.
 fn verify(is_right: bool, problem: &str) -> Outcome {
     if is_right { Ok(()) } else { Err(OperationError::Malformed(problem.to_owned())) }
-}
-
-/// The value of a parameter in a URL's query, or in a form.
-fn parameter(url: &str, name: &str) -> Option<String> {
-    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query_of(url)).ok()?;
-    pairs.into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
-}
-
-fn query_of(url: &str) -> &str {
-    url.split_once('?').map_or(url, |(_, query)| query)
-}
-
-fn last_segment(url: &str) -> &str {
-    url.rsplit('/').next().unwrap_or_default()
 }

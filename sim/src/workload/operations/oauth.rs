@@ -8,7 +8,7 @@ use symbolon_core::oauth::*;
 
 use super::apps::{DEVICE_GRANT, MCP_URL, REDIRECT_URI, SECRET};
 use super::*;
-use crate::modes::client::api::basic;
+use crate::client::api::basic;
 use crate::scripts::http::with_json;
 use crate::scripts::keys::claims_of;
 

@@ -28,8 +28,8 @@ use symbolon_core::login::totp;
 use symbolon_core::testkit::ISSUER;
 
 use super::*;
-use crate::modes::client::browser::between;
-use crate::modes::turmoil_mode::LdapConnection;
+use crate::client::LdapConnection;
+use crate::client::browser::between;
 use crate::scripts::http::responses;
 use crate::scripts::http::saml::deflate;
 use crate::scripts::http::sign_in::credential_json;
@@ -366,17 +366,4 @@ fn ldap_request(text: &str) -> Outcome<LdapMsg> {
         }),
     };
     Ok(LdapMsg { msgid: 2, op, ctrl: Vec::new() })
-}
-
-/// The response of the GitHub server `https://NAME.github.example`, whose only user is NAME.
-pub(super) fn github_response(url: &str) -> Option<Value> {
-    let (user, path) = url.strip_prefix("https://")?.split_once(".github.example/")?;
-    Some(match last_segment(path.split('?').next()?) {
-        "access_token" => json!({ "access_token": "opaque", "token_type": "bearer" }),
-        "user" => json!({ "id": 7, "login": user, "name": "Mona" }),
-        "emails" => json!([{ "email": format!("{user}@github.example"), "primary": true, "verified": true }]),
-        "orgs" => json!([{ "login": "acme" }]),
-        "teams" => json!([{ "slug": "ops", "organization": { "login": "acme" } }]),
-        _ => return None,
-    })
 }

@@ -3,16 +3,16 @@
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckUser};
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
-use symbolon_core::request::{DirectoryQuery, UpstreamRequest};
+use symbolon_core::request::DirectoryQuery;
 
 use super::sessions::{Browser, Progress, enter_password, progress};
 use super::*;
-use crate::scripts::DirectoryState;
-use crate::scripts::keys::{HONEST_KEY, Jwt};
-use crate::scripts::providers::{DIRECTORY_PASSWORD, settings};
+use crate::environment::directory::{DIRECTORY_PASSWORD, DirectoryState};
+use crate::scripts::jobs::PROVIDER_URL;
+use crate::scripts::keys::Jwt;
+use crate::scripts::providers::settings;
 
 const PROVIDER: &str = "sso";
-const URL: &str = "https://sso.example";
 /// The provider's group that is mapped to the administrators.
 const OPERATORS: &str = "operators";
 
@@ -27,26 +27,6 @@ pub(in crate::workload) fn provider_settings() -> Upstream {
     provider
 }
 
-/// The provider's response to a node, or `None` if it fails. It needs no state, because each code is its ID token.
-pub(crate) fn provider_response(call: &UpstreamRequest) -> Option<Arc<str>> {
-    if let Some(response) = procedures::github_response(&call.address) {
-        return Some(response.to_string().into());
-    }
-    let response = match call.address.strip_prefix(URL)? {
-        "/token" => {
-            json!({ "id_token": parameter(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })
-        }
-        "/jwks" => HONEST_KEY.jwks(),
-        _ => json!({
-            "issuer": URL,
-            "authorization_endpoint": format!("{URL}/authorize"),
-            "token_endpoint": format!("{URL}/token"),
-            "jwks_uri": format!("{URL}/jwks"),
-        }),
-    };
-    Some(response.to_string().into())
-}
-
 /// Sign-ins are recorded once a day.
 pub(super) fn has_recent_sign_in() -> Condition {
     Condition::Recent("the last sign-in at the provider is recent".into(), 29 * DAY_S..30 * DAY_S)
@@ -57,8 +37,9 @@ pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser, is_a
     let (age_s, fails) = (cx.one_of(&[Some(0), Some(0), Some(0), Some(DAY_S), None]), cx.once_in(10));
     browser.is_present = age_s == Some(0);
     let callback = |url: &str| {
-        let mut token =
-            Jwt::new(&cx.snapshot(), URL, GUEST).with("aud", "symbolon").with("nonce", parameter(url, "nonce"));
+        let mut token = Jwt::new(&cx.snapshot(), PROVIDER_URL, GUEST)
+            .with("aud", "symbolon")
+            .with("nonce", parameter(url, "nonce"));
         age_s
             .iter()
             .for_each(|age_s| token.claims["auth_time"] = json!(cx.now().wall.seconds().saturating_sub(*age_s)));

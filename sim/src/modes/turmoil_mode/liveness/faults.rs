@@ -2,9 +2,9 @@
 
 use super::super::event_loop::TurmoilWorld;
 use super::period::Period;
-use crate::modes::runner::serving::NOTICE_MS;
-use crate::modes::{Nodes, SimulatedCluster};
 use crate::plan::{Plan, PlanItem, Start};
+use crate::runner::serving::NOTICE_MS;
+use crate::runner::{Nodes, SimulatedCluster};
 
 /// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.
 const SETTLING_MS: u64 = 59_000;

@@ -22,8 +22,8 @@ use super::clock::true_ms;
 use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
 use crate::checks::Failure;
-use crate::modes::client::api::Api;
-use crate::modes::client::http::{HttpRequest, Reply, TimeoutError};
+use crate::client::api::Api;
+use crate::client::http::{HttpRequest, Reply, TimeoutError};
 use crate::plan::Plan;
 
 /// The names of the checks, as failures report them.

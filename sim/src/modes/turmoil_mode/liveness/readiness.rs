@@ -8,10 +8,10 @@ use symbolon_server::runtime::node::NodeError;
 use super::super::event_loop::TurmoilWorld;
 use super::timeline::Timeline;
 use super::{Exchange, json};
-use crate::modes::Nodes;
-use crate::modes::client::http::{HttpRequest, Reply};
-use crate::modes::runner::serving::NOTICE_MS;
+use crate::client::http::{HttpRequest, Reply};
 use crate::plan::Start;
+use crate::runner::Nodes;
+use crate::runner::serving::NOTICE_MS;
 
 /// A replica boots again a second after a failed write. This is the latest time that is accepted.
 const REBOOT_MS: u64 = 2_000;

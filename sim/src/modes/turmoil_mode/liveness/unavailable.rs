@@ -13,9 +13,9 @@ use super::super::event_loop::TurmoilWorld;
 use super::period::TOLERANCE_MS;
 use super::timeline::Timeline;
 use super::{Exchange, json};
-use crate::modes::SimulatedCluster;
-use crate::modes::client::api::SYNC;
-use crate::modes::client::http::Reply;
+use crate::client::api::SYNC;
+use crate::client::http::Reply;
+use crate::runner::SimulatedCluster;
 
 /// The error codes of a 503 in OAuth and in the node's own API.
 const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];

@@ -1,0 +1,151 @@
+//! The client through which scripts and the workload reach production nodes on a simulated network.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use symbolon_core::login::operator;
+use symbolon_core::replica::IdentityKeys;
+use symbolon_core::request::{Actor, Question};
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+use symbolon_server::runtime::handle::Handle;
+use tokio::sync::oneshot;
+
+use super::api::Api;
+use super::http::{HttpRequest, Reply, TIMEOUT};
+use super::ldap::LdapConnection;
+use crate::environment::ExternalServices;
+
+pub(crate) type ClientJob = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// A script's access to the simulated nodes.
+#[derive(Clone)]
+pub struct Gateway(pub(crate) Rc<GatewayState>);
+
+/// The state of the links between a script's node and its peers.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum PeerLinks {
+    #[default]
+    Open,
+    /// Messages are delayed until the links open again, so changes on both sides are concurrent.
+    Delayed,
+    Cut,
+}
+
+/// The simulated host of one node.
+pub(crate) trait GatewayHost {
+    /// The handle to the node's replica, while the node runs.
+    fn handle(&self) -> Option<Handle>;
+    fn now(&self, at_ms: u64) -> Now;
+    fn keys(&self) -> IdentityKeys;
+    fn services(&self) -> &ExternalServices;
+    /// Adds these bytes to the trace of the run.
+    fn trace(&self, at_ms: u64, bytes: &[u8]);
+    /// A connection, and the job that owns its socket.
+    fn connect_ldap(&self) -> (LdapConnection, ClientJob);
+}
+
+/// The state shared between a script and the simulation loop.
+pub(crate) struct GatewayState {
+    pub hosts: Vec<Arc<dyn GatewayHost>>,
+    pub apis: Vec<Api>,
+    pub at_ms: Cell<u64>,
+    pub jobs: RefCell<Vec<ClientJob>>,
+    pub links: Cell<PeerLinks>,
+    pub awaits_agreement: Cell<bool>,
+}
+
+impl Gateway {
+    pub fn nodes(&self) -> usize {
+        self.0.hosts.len()
+    }
+
+    /// The view from which the node answers callers, while it runs.
+    pub fn view(&self, node: usize) -> Option<Arc<View>> {
+        self.0.hosts[node].handle().map(|handle| Arc::clone(&handle.view()))
+    }
+
+    /// The time by the node's clock.
+    pub fn now(&self, node: usize) -> Now {
+        self.0.hosts[node].now(self.0.at_ms.get())
+    }
+
+    /// The mail and the logout tokens that the node has sent.
+    pub fn outside(&self, node: usize) -> &ExternalServices {
+        self.0.hosts[node].services()
+    }
+
+    pub fn links(&self) -> PeerLinks {
+        self.0.links.get()
+    }
+
+    pub fn set_links(&self, links: PeerLinks) {
+        self.0.links.set(links);
+    }
+
+    /// Sends one HTTP request, and adds its outcome to the trace of the run.
+    pub async fn send(&self, node: usize, request: HttpRequest) -> Result<Reply> {
+        self.send_within(node, request, TIMEOUT).await
+    }
+
+    pub(crate) async fn send_within(&self, node: usize, request: HttpRequest, timeout: Duration) -> Result<Reply> {
+        let (api, line) = (self.0.apis[node].clone(), format!("{} {}", request.method, request.path));
+        let reply = self.on_client_host(async move { api.http().send_within(&request, timeout).await }).await??;
+        // The metrics include the memory use of the real process.
+        let bytes = if line == "GET /metrics" { 0 } else { reply.body.len() };
+        let outcome = format!("{line}: {}, {bytes} bytes", reply.status);
+        self.0.hosts[node].trace(self.0.at_ms.get(), outcome.as_bytes());
+        Ok(reply)
+    }
+
+    /// Opens a connection to the node's LDAP port.
+    pub fn connect_ldap(&self, node: usize) -> LdapConnection {
+        let (connection, job) = self.0.hosts[node].connect_ldap();
+        self.0.jobs.borrow_mut().push(job);
+        connection
+    }
+
+    /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.
+    pub async fn ask_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
+        let handle = self.0.hosts[node].handle().context("the node is down")?;
+        Ok(self.on_client_host(async move { handle.ask(Actor::Operator, question, None).await }).await??.0)
+    }
+
+    /// The `Authorization` header of a request from a command on the node's machine.
+    pub fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
+        self.sign_with_nonce(node, request, age_ms, self.0.at_ms.get())
+    }
+
+    pub(crate) fn sign_with_nonce(&self, node: usize, request: &HttpRequest, age_ms: u64, nonce: u64) -> String {
+        let (keys, mut wall) = (self.0.hosts[node].keys(), self.now(node).wall);
+        wall.0 -= age_ms;
+        let (method, target) = (request.method.as_str(), request.path.as_str());
+        let body = request.body.as_ref().map_or(&[][..], |(_, body)| body);
+        let signed = operator::Request { node: keys.node().0, method, target, body };
+        let nonce = nonce.to_le_bytes();
+        operator::sign(&signed, keys.signer(), wall, std::array::from_fn(|at| nonce[at % nonce.len()]))
+    }
+
+    pub async fn sleep(&self, span_ms: u64) {
+        let end_ms = self.0.at_ms.get() + span_ms;
+        poll_fn(|_| if self.0.at_ms.get() < end_ms { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
+    /// Waits until all nodes have the same state and are ready.
+    pub async fn await_agreement(&self) {
+        self.0.awaits_agreement.set(true);
+        poll_fn(|_| if self.0.awaits_agreement.get() { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
+    async fn on_client_host<T: Send + 'static>(&self, job: impl Future<Output = T> + Send + 'static) -> Result<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.0.jobs.borrow_mut().push(Box::pin(async move { drop(sender.send(job.await)) }));
+        Ok(receiver.await?)
+    }
+}

@@ -1,0 +1,27 @@
+//! Clients for a node's endpoints and for bare replicas, and the descriptions of their calls and results.
+
+pub mod api;
+pub mod browser;
+mod calls;
+mod gateway;
+pub mod http;
+mod join;
+mod ldap;
+mod registration;
+mod replica;
+
+pub(crate) use symbolon_server::cluster::join::read as read_invitation;
+pub(crate) use symbolon_server::http::route_list;
+pub(crate) use symbolon_server::mail::message::Message;
+
+pub use self::calls::{
+    ADMINS, AdminRequest, BACKCHANNEL_URI, CALLBACK, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink,
+    PasswordLinkCall, authorization_query, client_request, code_in, poll_form, redemption_form, refresh_form,
+};
+pub(crate) use self::gateway::{ClientJob, GatewayHost, GatewayState};
+pub use self::gateway::{Gateway, PeerLinks};
+pub use self::join::{Admission, Applicant, NodeInvitation, join};
+pub(crate) use self::ldap::Exchange;
+pub use self::ldap::LdapConnection;
+pub(crate) use self::replica::CallMailbox;
+pub use self::replica::ReplicaClient;

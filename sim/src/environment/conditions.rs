@@ -1,0 +1,162 @@
+//! Records the injected faults in a form that depends neither on the mode nor on the state of the product.
+
+use std::num::NonZeroU64;
+
+use super::EPOCH_MS;
+use crate::plan::Plan;
+
+/// While no fault changes, the readiness of the nodes is checked at this interval.
+const SAMPLE_MS: u64 = 100;
+
+/// The faults of a node's machine. Steps set them here, and both modes read them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HostFaults {
+    /// Requests that cannot reach the node time out instead of failing at once.
+    pub is_silent: bool,
+    pub has_silent_address: bool,
+    pub kib_per_s: Option<NonZeroU64>,
+    pub is_disk_full: bool,
+    /// The error of the wall clock at the next start.
+    pub boot_error_ms: Option<i64>,
+}
+
+/// The time that slow links add to a message between two hosts.
+pub fn transfer_ms(hosts: &[HostFaults], (from, to): (usize, usize), bytes: usize) -> u64 {
+    let slowest = [from, to].into_iter().filter_map(|node| hosts.get(node)?.kib_per_s).min();
+    slowest.map_or(0, |kib_per_s| bytes as u64 * 1000 / 1024 / kib_per_s)
+}
+
+/// The faults that are injected into one node at one instant.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeFaults {
+    /// The number of the process, if one runs and was not asked to stop.
+    pub process: Option<u64>,
+    pub is_paused: bool,
+    pub has_slow_disk: bool,
+    /// The next commit will fail.
+    pub has_failing_disk: bool,
+    /// A commit has failed, and none has succeeded in this process since.
+    pub has_failed_disk: bool,
+    /// The number of the latest fault of the wall clock, while it lasts.
+    pub clock_fault: Option<u64>,
+    /// The nodes to which the link is cut or clogged.
+    pub blocked: Vec<usize>,
+}
+
+#[derive(Clone, Default)]
+struct NodeConditions {
+    faults: NodeFaults,
+    /// The calendar time at which the process ended, while it is down.
+    stopped_ms: Option<u64>,
+    started_ms: u64,
+}
+
+/// The faults of a run so far. The record is current whenever a step or a scheduled callback runs.
+#[derive(Clone, Default)]
+pub struct Conditions {
+    nodes: Vec<NodeConditions>,
+    pub hosts: Vec<HostFaults>,
+    pub(crate) sampled_ms: u64,
+    /// The time and the length of each skip of the calendar.
+    pub(crate) skips: Vec<(u64, u64)>,
+    longest_stop_ms: u64,
+    /// The latest time at which some clock had a fault.
+    clock_fault_ms: Option<u64>,
+    largest_clock_error_ms: u64,
+    pub(crate) changed_ms: u64,
+    pub(crate) is_lossy: bool,
+}
+
+impl Conditions {
+    pub(crate) fn new(plan: &Plan) -> Conditions {
+        Conditions {
+            nodes: vec![NodeConditions::default(); plan.nodes.len()],
+            hosts: vec![HostFaults::default(); plan.nodes.len()],
+            ..Conditions::default()
+        }
+    }
+
+    /// The true Unix time at this time of the run, in milliseconds.
+    pub fn calendar_ms(&self, at_ms: u64) -> u64 {
+        let skips = self.skips.iter().filter(|(skipped_at_ms, _)| *skipped_at_ms <= at_ms);
+        EPOCH_MS + at_ms + skips.map(|(_, span_ms)| span_ms).sum::<u64>()
+    }
+
+    /// The longest calendar time so far for which any node was continuously down.
+    pub fn longest_stop_ms(&self) -> u64 {
+        self.longest_stop_ms
+    }
+
+    /// Whether some wall clock was stepped, frozen or booted wrong at some instant from `at_ms` until now.
+    pub fn has_clock_fault_since(&self, at_ms: u64) -> bool {
+        self.clock_fault_ms.is_some_and(|latest_ms| latest_ms >= at_ms)
+    }
+
+    /// The largest difference so far between a wall clock and the calendar, including the plan's offsets and drift.
+    pub fn largest_clock_error_ms(&self) -> u64 {
+        self.largest_clock_error_ms
+    }
+
+    /// The latest time at which a fault or a process began or ended.
+    pub fn changed_ms(&self) -> u64 {
+        self.changed_ms
+    }
+
+    /// Whether both nodes run unpaused with working disks, and the links between them are open in both directions.
+    pub fn reaches(&self, a: usize, b: usize) -> bool {
+        [(a, b), (b, a)].into_iter().all(|(from, to)| {
+            let faults = &self.nodes[from].faults;
+            faults.process.is_some()
+                && !faults.is_paused
+                && !self.has_disk_fault(from)
+                && !faults.blocked.contains(&to)
+        })
+    }
+
+    /// Whether the node's disk is slow, has failed, or will fail its next commit.
+    pub fn has_disk_fault(&self, node: usize) -> bool {
+        let faults = &self.nodes[node].faults;
+        faults.has_slow_disk || faults.has_failing_disk || faults.has_failed_disk
+    }
+
+    /// Whether the network currently loses, damages or seriously delays messages.
+    pub fn is_lossy(&self) -> bool {
+        self.is_lossy
+    }
+
+    /// The current faults of a node.
+    pub fn faults(&self, node: usize) -> &NodeFaults {
+        &self.nodes[node].faults
+    }
+
+    /// The time at which the node's running process started.
+    pub fn started_ms(&self, node: usize) -> u64 {
+        self.nodes[node].started_ms
+    }
+
+    /// Whether the record must be updated although no fault has changed.
+    pub fn is_sample_due(&self, at_ms: u64) -> bool {
+        at_ms >= self.sampled_ms + SAMPLE_MS
+    }
+
+    pub(crate) fn record(&mut self, at_ms: u64, node: usize, faults: NodeFaults, wall_ms: u64) {
+        let calendar_ms = self.calendar_ms(at_ms);
+        let node = &mut self.nodes[node];
+        if faults.clock_fault.or(node.faults.clock_fault).is_some() {
+            self.clock_fault_ms = Some(at_ms);
+        }
+        self.longest_stop_ms = self.longest_stop_ms.max(calendar_ms - node.stopped_ms.unwrap_or(calendar_ms));
+        if faults.process.is_some() {
+            node.stopped_ms = None;
+            self.largest_clock_error_ms = self.largest_clock_error_ms.max(wall_ms.abs_diff(calendar_ms));
+        } else if node.faults.process.is_some() {
+            node.stopped_ms = Some(calendar_ms);
+        }
+        if node.faults.process != faults.process {
+            node.started_ms = at_ms;
+        }
+        if node.faults != faults {
+            (node.faults, self.changed_ms) = (faults, at_ms);
+        }
+    }
+}

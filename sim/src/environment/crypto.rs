@@ -1,0 +1,221 @@
+//! Fast, fake cryptography with the traits, sizes and failure cases of the real algorithms. It uses BLAKE3, and a
+//! non-cryptographic hash for frequent operations. It is insecure: a public key suffices to sign and decrypt. Wrong
+//! keys and altered bytes are still rejected, and ciphertext contains no plaintext secrets.
+
+use std::hash::{BuildHasher as _, Hasher as _};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use foldhash::quality::FixedState;
+use symbolon_core::crypto::{
+    Aead, Crypto, DecapsulationKey, Ecdsa, KEM_CIPHERTEXT_BYTES, KEM_PUBLIC_KEY_BYTES, Kem, KemPublicKey,
+    PublicPoint, Random, Secret32, Signature, SigningKey, VerifyingKey,
+};
+use zeroize::Zeroizing;
+
+use super::bytes;
+use crate::plan::KeyedRng;
+
+const TAG_BYTES: usize = 16;
+
+/// The fake cryptography of one node, with this source of random numbers.
+pub fn crypto(random: Arc<SeededRandom>) -> Crypto {
+    let (ecdsa, kem, aead) = (Arc::new(FakeCrypto), Arc::new(FakeCrypto), Arc::new(FakeCrypto));
+    Crypto { random, ecdsa, kem, aead, jws: Arc::new(super::rsa::FakeRsa) }
+}
+
+/// The random numbers of one node: the same seed gives the same bytes. It remembers the values of 32 bytes, so that a
+/// check can search for them.
+pub struct SeededRandom(Mutex<EntropyState>);
+
+struct EntropyState {
+    seed: u64,
+    counter: u64,
+    secrets: Vec<[u8; 32]>,
+}
+
+impl SeededRandom {
+    pub fn new(seed: u64) -> SeededRandom {
+        SeededRandom(Mutex::new(EntropyState { seed, counter: 0, secrets: Vec::new() }))
+    }
+
+    /// Every value of 32 bytes that was drawn since the last call.
+    pub fn take_secrets(&self) -> Vec<[u8; 32]> {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).secrets)
+    }
+
+    /// Restarts the random sequence, as if a machine's entropy were restored with its disk. Only a mutant does this.
+    pub fn rewind(&self) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).counter = 0;
+    }
+}
+
+impl Random for SeededRandom {
+    fn fill(&self, out: &mut [u8]) {
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for chunk in out.chunks_mut(8) {
+            state.counter += 1;
+            let word = KeyedRng::of(state.seed, state.counter).word();
+            chunk.copy_from_slice(&word.to_le_bytes()[..chunk.len()]);
+        }
+        if let Ok(secret) = <[u8; 32]>::try_from(&*out) {
+            state.secrets.push(secret);
+        }
+    }
+}
+
+struct FakeCrypto;
+struct FakeSigner {
+    public: PublicPoint,
+    key: [u8; 32],
+}
+struct FakeKemKey {
+    public: Box<KemPublicKey>,
+    name: [u8; 32],
+}
+
+fn hash(tag: &[u8], parts: &[&[u8]]) -> blake3::Hasher {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(tag);
+    parts.iter().for_each(|part| {
+        hasher.update(part);
+    });
+    hasher
+}
+
+/// A fast, non-cryptographic hash. Collisions within one run are improbable.
+fn digest(tag: &[u8], parts: &[&[u8]]) -> [u8; 32] {
+    let mut hasher = FixedState::default().build_hasher();
+    hasher.write(tag);
+    parts.iter().for_each(|part| hasher.write(part));
+    expand_hash(hasher.finish())
+}
+
+fn expand_hash<const N: usize>(hash: u64) -> [u8; N] {
+    bytes(KeyedRng::of(hash, N as u64))
+}
+
+/// Makes a fake signature that is well-formed ECDSA: `r` and `s` are below the group order, and `s` is low.
+fn sign(key: &[u8; 32], message: &[u8]) -> Signature {
+    let mut hasher = FixedState::default().build_hasher();
+    hasher.write(key);
+    hasher.write(message);
+    let mut signature: Signature = expand_hash(hasher.finish());
+    (signature[0], signature[32]) = (1, 1);
+    signature
+}
+
+/// Signs as the holder of this public key would.
+pub fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
+    sign(&digest(b"sign", &[public]), message)
+}
+
+/// Derives the fake public key from a private scalar.
+pub fn point(scalar: &[u8]) -> PublicPoint {
+    let x = digest(b"point", &[scalar]);
+    let mut public = [4; 65];
+    public[1..33].copy_from_slice(&x);
+    public[33..].copy_from_slice(&digest(b"curve", &[&x]));
+    public
+}
+
+impl Ecdsa for FakeCrypto {
+    fn signing_key(&self, scalar: &[u8; 32]) -> Option<Arc<dyn SigningKey>> {
+        let public = point(scalar);
+        Some(Arc::new(FakeSigner { key: digest(b"sign", &[&public]), public }))
+    }
+
+    fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
+        let on_curve = point[0] == 4 && point[33..] == digest(b"curve", &[&point[1..33]]);
+        on_curve
+            .then(|| Arc::new(FakeSigner { key: digest(b"sign", &[point]), public: *point }) as Arc<dyn VerifyingKey>)
+    }
+}
+
+impl SigningKey for FakeSigner {
+    fn sign(&self, message: &[u8]) -> Signature {
+        sign(&self.key, message)
+    }
+
+    fn public(&self) -> PublicPoint {
+        self.public
+    }
+}
+
+impl VerifyingKey for FakeSigner {
+    fn verify(&self, message: &[u8], signature: &Signature) -> bool {
+        sign(&self.key, message) == *signature
+    }
+
+    fn public(&self) -> PublicPoint {
+        self.public
+    }
+}
+
+impl Kem for FakeCrypto {
+    fn decapsulation_key(&self, seed: &[u8; 64]) -> Arc<dyn DecapsulationKey> {
+        let name = digest(b"kem", &[seed]);
+        let mut public = Box::new([0x5a; KEM_PUBLIC_KEY_BYTES]);
+        public[..32].copy_from_slice(&name);
+        public[32..64].copy_from_slice(&digest(b"lattice", &[&name]));
+        Arc::new(FakeKemKey { public, name })
+    }
+
+    fn encapsulate(&self, key: &KemPublicKey, random: &dyn Random) -> Option<([u8; KEM_CIPHERTEXT_BYTES], Secret32)> {
+        if key[32..64] != digest(b"lattice", &[&key[..32]]) {
+            return None;
+        }
+        let mut nonce = [0; 24];
+        random.fill(&mut nonce);
+        let mut ciphertext = [0xa5; KEM_CIPHERTEXT_BYTES];
+        ciphertext[..24].copy_from_slice(&nonce);
+        Some((ciphertext, Zeroizing::new(digest(b"shared", &[&key[..32], &ciphertext]))))
+    }
+}
+
+impl DecapsulationKey for FakeKemKey {
+    fn decapsulate(&self, ciphertext: &[u8; KEM_CIPHERTEXT_BYTES]) -> Secret32 {
+        Zeroizing::new(digest(b"shared", &[&self.name, ciphertext]))
+    }
+
+    fn public(&self) -> &KemPublicKey {
+        &self.public
+    }
+}
+
+fn mask(key: &[u8; 32], nonce: &[u8; 12], text: &mut [u8]) {
+    let mut stream = hash(b"stream", &[key, nonce]).finalize_xof();
+    let mut block = [0; 256];
+    for chunk in text.chunks_mut(block.len()) {
+        stream.fill(&mut block);
+        chunk.iter_mut().zip(&block).for_each(|(byte, mask)| *byte ^= mask);
+    }
+}
+
+fn tag(key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> [u8; TAG_BYTES] {
+    let whole = digest(b"tag", &[key, nonce, &(aad.len() as u64).to_le_bytes(), aad, sealed]);
+    std::array::from_fn(|at| whole[at])
+}
+
+impl Aead for FakeCrypto {
+    fn seal(&self, key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
+        let mut sealed = plaintext.to_vec();
+        mask(key, nonce, &mut sealed);
+        let tag = tag(key, nonce, aad, &sealed);
+        sealed.extend_from_slice(&tag);
+        sealed
+    }
+
+    fn open(&self, key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        let (text, found) = sealed.split_last_chunk::<TAG_BYTES>()?;
+        if tag(key, nonce, aad, text) != *found {
+            return None;
+        }
+        let mut plaintext = Zeroizing::new(text.to_vec());
+        mask(key, nonce, &mut plaintext);
+        Some(plaintext)
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::SeededRandom as Source;

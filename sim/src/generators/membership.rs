@@ -1,0 +1,45 @@
+//! Generates nodes that join by invitation, and the expulsion of the member that invited them.
+
+use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, lost_files, step};
+use crate::plan::action::*;
+use crate::plan::names::name;
+use crate::plan::{KeyedRng, Plan, Step};
+
+const SHARE_PERMILLE: u64 = 160;
+/// The share of these plans in which the inviter is expelled, if at least two other members remain.
+const EXPELLED_PERMILLE: u64 = 450;
+/// The share of these plans in which the first invitation is revoked, shortly before or during its use.
+const REVOKED_PERMILLE: u64 = 200;
+
+/// In some plans whose nodes are all members, turns one node into a newcomer. Returns the steps by which it joins.
+pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
+    if !plan.heals.is_empty() || !plan.uninvited.is_empty() || !chance.permille(SHARE_PERMILLE) {
+        return Vec::new();
+    }
+    let last = plan.nodes.len() as u64 - 1;
+    let expels = last >= 3 && chance.at(0).permille(EXPELLED_PERMILLE);
+    let inviter = if expels { last - 1 } else { chance.at(1).below(last) };
+    plan.newcomers = vec![name(last)];
+    let at_ms = chance.at(2).between(FIRST_STEP_MS, 2_500);
+    let invite = |invitation: &str| InviteNode { invitation: invitation.into() }.into();
+    let join = || Join { node: name(last), invitation: "i*".into() }.into();
+    // The second attempt is a retry, a join with another invitation, or a request to the wrong member.
+    let second = if chance.at(3).permille(250) { chance.at(4).below(last) } else { inviter };
+    let mut steps = vec![
+        step(at_ms, inviter, invite("i0")),
+        step(at_ms + 400, inviter, join()),
+        step(at_ms + 1_500, inviter, invite("i1")),
+        step(at_ms + 1_900, second, join()),
+    ];
+    if chance.at(8).permille(REVOKED_PERMILLE) {
+        let revoke = RevokeNodeInvitation { invitation: "i0".into() }.into();
+        steps.push(step(at_ms + chance.at(9).between(200, 420), chance.at(10).below(last), revoke));
+    }
+    if expels {
+        plan.heals = (0..inviter).map(name).collect();
+        let (at_ms, on) = (chance.at(5).between(at_ms, FAULT_PHASE_MS), chance.at(6).below(inviter));
+        steps.push(step(at_ms, on, Expel { node: name(inviter) }.into()));
+        steps.extend(lost_files(chance.at(7), inviter));
+    }
+    steps
+}

@@ -1,0 +1,32 @@
+//! Generates plans from seeds, and variations of plans for guided search.
+
+mod branch;
+mod candidates;
+mod client_load;
+mod codes;
+mod fault_schedule;
+mod full_disk;
+mod generate;
+mod membership;
+mod mixed;
+mod oauth_flows;
+mod outages;
+mod password_links;
+mod race_free;
+mod recovery;
+mod replica_links;
+mod scripted;
+mod scripted_http;
+mod workload;
+
+pub use self::branch::branch;
+pub use self::candidates::generate_candidate;
+pub use self::client_load::{generate_busy, generate_busy_for};
+pub use self::codes::generate_codes;
+pub use self::generate::{generate, generate_for};
+pub(crate) use self::mixed::generate_admin_race;
+pub use self::mixed::{generate_mixed, generate_race};
+pub use self::race_free::generate_race_free;
+pub(crate) use self::recovery::generate_recoveries;
+pub use self::scripted::generate_scripted;
+pub use self::scripted_http::generate_scripted_http;

@@ -1,0 +1,89 @@
+//! Actions for scopes and all other CRUD collections. A new collection needs no action of its own.
+
+use hyper::Method;
+use serde_json::{Value, json};
+use symbolon_core::admin::{PutItem, RemoveItem};
+use symbolon_core::state::{CollectionInfo, CollectionValue, Scope};
+
+use super::{Action, ActionDefinition};
+use crate::client::api::segment;
+use crate::plan::Plan;
+use crate::plan::action::{DefineScope, Put, Remove, RemoveScope};
+use crate::plan::names::NodeSelector;
+use crate::runner::names::NameBindings;
+use crate::runner::request::StepRequest;
+
+/// The collection and the id that `scopes/read` names.
+///
+/// # Errors
+/// A message that lists the collections that exist.
+fn parse_object_path(name: &str) -> Result<(&'static CollectionInfo, &str), String> {
+    let found = name.split_once('/').and_then(|(collection, id)| {
+        let (kind, _) = CollectionInfo::plain().find(|(kind, _)| kind.name == collection)?;
+        Some((kind, id))
+    });
+    found.ok_or_else(|| {
+        let collections: Vec<&str> = CollectionInfo::plain().map(|(kind, _)| kind.name).collect();
+        let collections = collections.join(", ");
+        format!("`{name}` is not of the form COLLECTION/ID, such as `scopes/read`; the collections are {collections}")
+    })
+}
+
+fn put((kind, id): (&'static CollectionInfo, &str), fields: &Value) -> StepRequest {
+    let path = format!("/api/admin/{}/{}", kind.name, segment(id));
+    let question = PutItem { kind, id: id.to_owned(), fields: fields.clone() };
+    StepRequest::operator(question, Method::PUT, path, fields.clone())
+}
+
+fn remove((kind, id): (&'static CollectionInfo, &str)) -> StepRequest {
+    let path = format!("/api/admin/{}/{}", kind.name, segment(id));
+    StepRequest::operator(RemoveItem { kind, id: id.to_owned() }, Method::DELETE, path, Value::Null)
+}
+
+impl ActionDefinition for DefineScope {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("define scope {}", self.scope))
+    }
+
+    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
+        Some(put((CollectionInfo::of(Scope::COLLECTION)?, &self.scope), &json!({ "description": self.description })))
+    }
+}
+
+impl ActionDefinition for RemoveScope {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("remove scope {}", self.scope))
+    }
+
+    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
+        Some(remove((CollectionInfo::of(Scope::COLLECTION)?, &self.scope)))
+    }
+}
+
+impl ActionDefinition for Put {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("put {}", self.member))
+    }
+
+    fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
+        parse_object_path(&self.member).err()
+    }
+
+    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
+        Some(put(parse_object_path(&self.member).ok()?, &self.fields))
+    }
+}
+
+impl ActionDefinition for Remove {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("remove {}", self.member))
+    }
+
+    fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
+        parse_object_path(&self.member).err()
+    }
+
+    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
+        Some(remove(parse_object_path(&self.member).ok()?))
+    }
+}

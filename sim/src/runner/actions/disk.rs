@@ -1,0 +1,97 @@
+//! Faults of a disk: it is lost, restored from an older copy, slow, failing or torn.
+
+use super::{Action, ActionDefinition, for_suffix};
+use crate::checks::RecoveryStep;
+use crate::plan::Span;
+use crate::plan::action::{
+    Backup, FailDisk, LoseDisk, LoseFile, MAX_DISK_DELAY, RestoreBackup, SlowDisk, TearDisk, TrustFile,
+};
+use crate::runner::recovery;
+
+impl ActionDefinition for LoseDisk {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("lose the disk{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+            nodes.exchange_disk(node, None);
+            nodes.after(self.lasts, move |nodes| nodes.start(node));
+        })
+    }
+}
+
+impl ActionDefinition for LoseFile {
+    fn action(&self) -> Action<'_> {
+        let file = match self.file {
+            TrustFile::Cluster => "cluster key",
+            TrustFile::Peers => "peers",
+        };
+        let back = if self.restored { " and restore it" } else { "" };
+        Action::new(format!("lose the {file} file{back}{}", for_suffix(self.lasts)))
+            .simulated_only(Some("live clusters have no cluster key"))
+            .with_effect(move |nodes, node| {
+                nodes.lose_file(node, self.file, !self.restored);
+                nodes.after(self.lasts, move |nodes| nodes.start(node));
+            })
+    }
+}
+
+impl ActionDefinition for Backup {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("back up the disk as {}", self.backup))
+            .creates("backup", &self.backup)
+            .with_effect(move |nodes, node| nodes.back_up(node, &self.backup))
+    }
+}
+
+impl ActionDefinition for RestoreBackup {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("restore the disk from {}{}", self.backup, for_suffix(self.lasts)))
+            .needs("backup", &self.backup)
+            .with_effect(move |nodes, node| match nodes.exchange_disk(node, Some(&self.backup)) {
+                true => {
+                    recovery::observe(nodes, node, RecoveryStep::Copied);
+                    nodes.after(self.lasts, move |nodes| nodes.start(node));
+                }
+                false => nodes.skip("no such backup"),
+            })
+    }
+}
+
+impl ActionDefinition for SlowDisk {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("slow the disk by up to {}{}", self.by, for_suffix(self.lasts)))
+            .simulated_only(
+                (self.by > MAX_DISK_DELAY)
+                    .then_some("SQLite fails a commit that waits longer than 4 s; use at most 4s"),
+            )
+            .with_effect(move |nodes, node| {
+                nodes.slow_disk(node, self.by);
+                nodes.after(self.lasts, move |nodes| nodes.slow_disk(node, Span::default()));
+            })
+    }
+}
+
+impl ActionDefinition for FailDisk {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("fail disk writes{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+            if !nodes.runs(node) {
+                return;
+            }
+            nodes.fail_disk(node, true);
+            let incarnation = nodes.incarnation(node);
+            nodes.after(self.lasts, move |nodes| {
+                if nodes.incarnation(node) == incarnation && nodes.runs(node) {
+                    nodes.kill(node);
+                    nodes.start(node);
+                }
+            });
+        })
+    }
+}
+
+impl ActionDefinition for TearDisk {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("tear a disk write{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+            nodes.tear_disk(node);
+            nodes.after(self.lasts, move |nodes| nodes.start(node));
+        })
+    }
+}

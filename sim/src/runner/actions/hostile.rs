@@ -1,0 +1,143 @@
+//! Byzantine faults. An attacker uses a member's keys to sign forged changes or to run a clone. The member's own
+//! process is unaware of the attack.
+
+use symbolon_core::crdt::ReplicaId;
+use symbolon_core::state::{CellId, Scope};
+use symbolon_core::time::Wall;
+use symbolon_core::wire::mark::Mark;
+
+use super::{Action, ActionDefinition, NameRef};
+use crate::checks::Detectability;
+use crate::plan::Plan;
+use crate::plan::action::{Clone, Equivocate, ForgeDots, LieAboutTime};
+use crate::plan::names::NodeSelector;
+use crate::runner::SimulatedCluster;
+use crate::runner::byzantine::{ForgerySpec, broadcast_forgery, send_forgery, spare_incarnation};
+
+/// The maximum number of peers that receive conflicting changes in one step.
+const MAX_TARGETS: usize = 16;
+/// A number that is greater than the number of changes that any node makes in a run.
+const FORGED_SEQ_OFFSET: u64 = 100_000;
+
+impl ForgeDots {
+    fn inject(&self, stage: &mut dyn SimulatedCluster, node: usize) {
+        let Some(of) = stage.plan().place(&self.of) else { return };
+        let (attacker, author) = (stage.member(node), stage.member(of));
+        let Some((signer, view)) = attacker.signing_key().zip(author.view.as_ref()) else {
+            return stage.skip("one of the two nodes has never run");
+        };
+        let identity = &view.identity;
+        let replica = ReplicaId { node: identity.node, incarnation: identity.incarnation };
+        let last_seq = view.cells.vector().get(replica);
+        let (now, cluster) = (attacker.wall, attacker.config.cluster_id());
+        let forged_mark = Mark::sign(&*signer, &cluster, replica, last_seq + FORGED_SEQ_OFFSET);
+        let genuine_mark = author.signing_key().map(|author| Mark::sign(&*author, &cluster, replica, last_seq));
+        let marks = [
+            ("without its mark", "without a mark", None),
+            ("with another's mark", "with a mark signed by another node", Some(forged_mark)),
+            ("beyond its mark", "with a mark that does not cover the change", genuine_mark),
+        ];
+        // The label is part of the scope's name, so changing it would change the run's trace.
+        for (label, how, mark) in marks {
+            let nodes = &stage.plan().nodes;
+            let what = format!("claims a change by {} {how}", nodes[of]);
+            let scope = format!("forged at {} by {} {label}", stage.at_ms(), nodes[node]);
+            let scope = stage.run_mut().said.unused(scope);
+            let (shows, seq, description) = (Detectability::Always, last_seq + FORGED_SEQ_OFFSET, scope.clone());
+            let claim = ForgerySpec { what, shows, replica, seq, scope, description, stamp: now, mark, sent: now };
+            broadcast_forgery(stage, node, &claim);
+        }
+    }
+}
+
+impl Equivocate {
+    fn inject(&self, stage: &mut dyn SimulatedCluster, node: usize) {
+        let attacker = stage.member(node);
+        let Some((signer, replica)) = attacker.signing_key().zip(spare_incarnation(stage, &attacker)) else {
+            return stage.skip("the node has never run");
+        };
+        let now = attacker.wall;
+        let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
+        stage.run_mut().said.in_doubt.insert(CellId::of::<Scope>(self.scope.as_str()));
+        for (version, to) in self.to.iter().enumerate() {
+            let (what, shows) = ("has different contents for different nodes".to_owned(), Detectability::Never);
+            let (scope, description, mark) = (self.scope.clone(), format!("version {}", version + 1), mark.clone());
+            let claim = ForgerySpec { what, shows, replica, seq: 1, scope, description, stamp: now, mark, sent: now };
+            if let Some(to) = stage.plan().place(to).filter(|to| *to != node) {
+                send_forgery(stage, node, to, &claim);
+            }
+        }
+    }
+}
+
+/// Claims a change with the timestamp `stamp`, in frames that give `sent` as their time of sending.
+fn inject_false_time(stage: &mut dyn SimulatedCluster, node: usize, name: &str, what: &str, stamp: Wall, sent: Wall) {
+    let attacker = stage.member(node);
+    let Some((signer, replica)) = attacker.signing_key().zip(spare_incarnation(stage, &attacker)) else {
+        return stage.skip("the node has never run");
+    };
+    let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
+    let scope = format!("{name} at {} by {}", stage.at_ms(), stage.plan().nodes[node]);
+    let scope = stage.run_mut().said.unused(scope);
+    let (what, shows, description) = (what.to_owned(), Detectability::Never, scope.clone());
+    broadcast_forgery(
+        stage,
+        node,
+        &ForgerySpec { what, shows, replica, seq: 1, scope, description, stamp, mark, sent },
+    );
+}
+
+impl ActionDefinition for ForgeDots {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("forge changes by {}", self.of))
+            .node(&self.of)
+            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.inject(stage, node)))
+    }
+}
+
+impl ActionDefinition for Equivocate {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("send {} conflicting versions of scope {}", self.to.join(" "), self.scope))
+            .names(self.to.iter().map(|node| NameRef::Node(node)).collect())
+            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.inject(stage, node)))
+    }
+
+    fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
+        let is_valid = (2..=MAX_TARGETS).contains(&self.to.len());
+        (!is_valid).then(|| format!("`to` must name between 2 and {MAX_TARGETS} peers"))
+    }
+}
+
+impl ActionDefinition for LieAboutTime {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("send timestamps that are off by {}", self.by)).with_effect(move |nodes, node| {
+            let Some(stage) = nodes.stage() else { return };
+            let now = stage.member(node).wall;
+            let false_time = Wall(now.0.saturating_add_signed(self.by.0));
+            inject_false_time(stage, node, "untimely", "has a false send time", now, false_time);
+            if self.by.0 > 0 {
+                inject_false_time(stage, node, "ahead", "contains a change from the future", false_time, now);
+            }
+        })
+    }
+}
+
+impl ActionDefinition for Clone {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("start a clone of {}", self.of)).node(&self.of).with_effect(move |nodes, node| {
+            let Some(stage) = nodes.stage() else { return };
+            if let Some(of) = stage.plan().place(&self.of)
+                && !stage.begin_as(node, of)
+            {
+                stage.skip("there is no disk to copy, or the clone is already running");
+            }
+        })
+    }
+
+    fn problem(&self, plan: &Plan, on: &NodeSelector) -> Option<String> {
+        let is_unknown = |name: &String| plan.absent.contains(name) && plan.uninvited.contains(name);
+        let is_valid = matches!(on, NodeSelector::One(name) if is_unknown(name) && *name != self.of);
+        (!is_valid)
+            .then(|| "a clone must run on a single node that is listed in both `absent` and `uninvited`".into())
+    }
+}

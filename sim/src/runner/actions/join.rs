@@ -1,0 +1,128 @@
+//! Actions that create, revoke and redeem node invitations.
+
+use crate::client::join;
+use anyhow::{Context, Result, bail};
+use hyper::Method;
+use serde_json::Value;
+use symbolon_core::admin::{self, join_message};
+use symbolon_core::request::{self, Decision, DecisionResult, Refusal};
+use symbolon_core::state::PinnedPeer;
+use symbolon_core::testkit;
+
+use super::{Action, ActionDefinition};
+use crate::client::{AdminRequest, Admission, Applicant, Call, CallResult, NodeInvitation, ReplicaClient};
+use crate::plan::Plan;
+use crate::plan::action::{InviteNode, Join, RevokeNodeInvitation};
+use crate::plan::names::NodeSelector;
+use crate::runner::names::NameBindings;
+use crate::runner::request::StepRequest;
+
+const SIMULATED_ONLY: Option<&str> = Some("live clusters have no cluster key");
+
+impl NodeInvitation {
+    fn id(&self) -> String {
+        let (NodeInvitation::Core(_, id) | NodeInvitation::Text(_, id)) = self;
+        id.clone()
+    }
+}
+
+/// Creates an invitation and derives its ID, as the admin API does.
+struct InviteWithId;
+
+impl Decision for InviteWithId {
+    type Value = NodeInvitation;
+    type Fault = Refusal;
+
+    const NAME: &'static str = admin::Invite::NAME;
+
+    fn judge(&self, on: &request::Context<'_>) -> DecisionResult<NodeInvitation> {
+        let (invitation, changes) = admin::Invite.judge(on)?;
+        let id = invitation.id(on.crypto);
+        Ok((NodeInvitation::Core(invitation, id), changes))
+    }
+}
+
+async fn join_core(
+    replica: ReplicaClient,
+    (applicant, invitation): (Applicant, NodeInvitation),
+) -> Result<CallResult> {
+    let NodeInvitation::Core(invitation, _) = invitation else {
+        bail!("the invitation was created in another simulation mode")
+    };
+    let mut node = testkit::peer(&applicant.keys, &applicant.config);
+    node.terms.inviter = Some(invitation.fingerprint);
+    let (key, signed, own) = (invitation.key(&applicant.crypto), join_message(&node), node.node);
+    let (by_invitation, by_newcomer) = (key.sign(&signed), applicant.keys.signer().sign(&signed));
+    replica.ask(admin::Join { node, invitation: key.public(), by_invitation, by_newcomer }).await?;
+    let view = replica.view().context("the node is down")?;
+    let members = view.nodes.values().filter(|record| view.roster.is_member(record.node) && record.node != own);
+    let peers = members.map(|record| {
+        PinnedPeer::new(record.node, record.gossip_key, record.kem_key.clone(), record.address.clone())
+    });
+    let cluster_key = *view.roster.key().context("the node has no cluster key")?;
+    Ok(CallResult::Admitted(Admission::new(cluster_key, view.roster.statements(), peers)))
+}
+
+impl ActionDefinition for InviteNode {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("create node invitation {}", self.invitation))
+            .creates("invitation", &self.invitation)
+            .simulated_only(SIMULATED_ONLY)
+    }
+
+    fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
+        let read = |answer: Value| {
+            let text = answer["invitation"].as_str().context("the response has no invitation")?;
+            let id = answer["id"].as_str().context("the response has no ID")?;
+            Ok(CallResult::Invitation(NodeInvitation::Text(text.to_owned(), id.to_owned())))
+        };
+        let path = "/api/admin/members/invite".into();
+        let order = AdminRequest { method: Method::POST, path, body: Value::Null, read: Box::new(read) };
+        let ask = StepRequest::admin_with_result(InviteWithId, |made| Ok(CallResult::Invitation(made)), order);
+        let name = self.invitation.clone();
+        Some(ask.on_success(move |names, heard| {
+            if let CallResult::Invitation(invitation) = heard {
+                names.invitations.insert(name, invitation.clone());
+            }
+        }))
+    }
+}
+
+impl ActionDefinition for RevokeNodeInvitation {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("revoke node invitation {}", self.invitation))
+            .needs("invitation", &self.invitation)
+            .simulated_only(SIMULATED_ONLY)
+    }
+
+    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
+        let id = names.invitations.get(&self.invitation)?.id();
+        let (question, path) =
+            (admin::RevokeNodeInvitation { id: id.clone() }, format!("/api/admin/members/invitations/{id}"));
+        Some(
+            StepRequest::operator(question, Method::DELETE, path, Value::Null)
+                .observed_as(Call::RevokeNodeInvitation(id)),
+        )
+    }
+}
+
+impl ActionDefinition for Join {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("admit {} with invitation {}", self.node, self.invitation))
+            .node(&self.node)
+            .needs("invitation", &self.invitation)
+            .simulated_only(SIMULATED_ONLY)
+    }
+
+    fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
+        let is_member = plan.place(&self.node).is_some_and(|place| !plan.is_newcomer(place));
+        is_member
+            .then(|| format!("{0} cannot join, because it is not a newcomer: add newcomers = [\"{0}\"]", self.node))
+    }
+
+    fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
+        let (applicant, invitation) = (names.applicant.clone()?, names.invitations.get(&self.invitation)?.clone());
+        let call = Call::Join { name: self.node.clone(), node: applicant.keys.node(), invitation: invitation.id() };
+        Some(StepRequest::new((applicant, invitation), join_core, join).observed_as(call))
+    }
+}

@@ -1,0 +1,158 @@
+//! The title, referenced names and effect of each action. All modes execute this one definition.
+
+mod access;
+mod client;
+mod clock;
+mod cluster;
+mod code;
+mod collections;
+mod device;
+mod disk;
+mod host;
+mod hostile;
+mod join;
+mod link;
+mod network;
+mod outage;
+mod password_link;
+mod perform;
+mod process;
+mod recovery;
+mod script;
+mod session;
+mod token;
+mod traffic;
+mod user;
+
+use crate::plan::action::with_actions;
+use std::borrow::Cow;
+
+pub use self::clock::REAL_CLOCKS;
+pub use self::network::flip_bit;
+use super::names::NameBindings;
+use super::nodes::Nodes;
+use super::request::StepRequest;
+use crate::plan::action::StepAction;
+use crate::plan::names::NodeSelector;
+use crate::plan::{Plan, Span};
+
+/// Defines an action of the plan language.
+pub trait ActionDefinition {
+    /// Returns the action's title, the names that it refers to, and its effect if it is not a request.
+    fn action(&self) -> Action<'_>;
+
+    /// The call that a `Request` action makes. `None` if it names something that does not exist now.
+    fn ask(&self, _names: &NameBindings) -> Option<StepRequest> {
+        None
+    }
+
+    /// The reason why the step is invalid on these nodes of this plan, if it is. Names are checked elsewhere.
+    fn problem(&self, _plan: &Plan, _on: &NodeSelector) -> Option<String> {
+        None
+    }
+}
+
+/// The description of an action, and the function that applies it to a node.
+pub struct Action<'a> {
+    /// A description of the step for reports.
+    pub title: String,
+    /// A further subject under which the history files the step, besides those that its title names.
+    pub subject: Option<String>,
+    pub names: Vec<NameRef<'a>>,
+    /// The reason why live mode does not support the action, if it does not.
+    pub unreal: Option<&'static str>,
+    /// Whether the action happens once, and not on each node of the step.
+    pub is_once: bool,
+    effect: Box<dyn Fn(&mut dyn Nodes, usize) + 'a>,
+}
+
+impl<'a> Action<'a> {
+    fn new(title: impl Into<String>) -> Action<'a> {
+        let (subject, names, unreal) = (None, Vec::new(), None);
+        Action { title: title.into(), subject, names, unreal, is_once: false, effect: Box::new(|_, _| {}) }
+    }
+
+    fn with_subject(self, subject: String) -> Action<'a> {
+        Action { subject: Some(subject), ..self }
+    }
+
+    fn node(self, name: &'a str) -> Action<'a> {
+        self.names(vec![NameRef::Node(name)])
+    }
+
+    fn needs_port(self) -> Action<'a> {
+        self.names(vec![NameRef::Port])
+    }
+
+    fn needs(self, kind: &'static str, name: &'a str) -> Action<'a> {
+        self.names(vec![NameRef::Needs(kind, name)])
+    }
+
+    fn creates(self, kind: &'static str, name: &'a str) -> Action<'a> {
+        self.names(vec![NameRef::Makes(kind, name.into())])
+    }
+
+    fn names(mut self, names: Vec<NameRef<'a>>) -> Action<'a> {
+        self.names.extend(names);
+        self
+    }
+
+    fn simulated_only(self, reason: Option<&'static str>) -> Action<'a> {
+        Action { unreal: reason, ..self }
+    }
+
+    fn once(self) -> Action<'a> {
+        Action { is_once: true, ..self }
+    }
+
+    fn with_effect(self, act: impl Fn(&mut dyn Nodes, usize) + 'a) -> Action<'a> {
+        Action { effect: Box::new(act), ..self }
+    }
+
+    pub fn act(&self, nodes: &mut dyn Nodes, node: usize) {
+        (self.effect)(nodes, node);
+    }
+}
+
+/// A name in a step.
+pub enum NameRef<'a> {
+    Node(&'a str),
+    /// The port for replica links. Only some plans have it.
+    Port,
+    /// The kind and name of an object that an earlier step created.
+    Needs(&'static str, &'a str),
+    /// The kind and name of an object that this step creates.
+    Makes(&'static str, Cow<'a, str>),
+}
+
+/// The duration of a fault as a suffix for its title, such as ` for 2s`. Empty if there is no duration.
+pub(crate) fn for_suffix(span: Option<Span>) -> String {
+    span.map(|span| format!(" for {span}")).unwrap_or_default()
+}
+
+impl StepAction {
+    pub fn describe(&self) -> &dyn ActionDefinition {
+        macro_rules! dispatch {
+            ($($key:literal $name:ident $kind:ident,)*) => {
+                match self { $(StepAction::$name(action) => action,)* }
+            };
+        }
+        with_actions!(dispatch)
+    }
+
+    /// Describes the action for reports.
+    pub fn title(&self) -> String {
+        self.describe().action().title
+    }
+
+    /// Whether this action requires the replica link.
+    pub fn needs_replica_link(&self) -> bool {
+        self.describe().action().names.iter().any(|name| matches!(name, NameRef::Port))
+    }
+
+    /// The nodes that this action names, besides those of the step.
+    pub fn nodes(&self) -> Vec<&str> {
+        let node = |name| if let NameRef::Node(node) = name { Some(node) } else { None };
+        self.describe().action().names.into_iter().filter_map(node).collect()
+    }
+}

@@ -1,0 +1,70 @@
+//! Derives coverage points and written collections from the observations that both simulated modes make.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use symbolon_core::crdt::NodeId;
+use symbolon_core::replica::Fact;
+use symbolon_core::state::{Collection, View};
+use symbolon_engine::faults::LinkFaults;
+
+use super::Run;
+use crate::checks::{DiskContinuity, MintedToken, Observation};
+use crate::coverage::Situation;
+use crate::model;
+
+/// A clock counts as ahead if it exceeds the true time by more than this.
+const AHEAD_MS: u64 = 1000;
+
+#[derive(Default)]
+pub(super) struct Tracker {
+    /// The nodes that have started.
+    ids: BTreeMap<usize, NodeId>,
+    /// When each node last dropped empty cells.
+    dropped_ms: BTreeMap<usize, u64>,
+    written: BTreeSet<Collection>,
+}
+
+impl Run {
+    pub(crate) fn cover(&mut self, at_ms: u64, node: usize, observation: &Observation<'_>, cut: &LinkFaults) {
+        let Run { coverage, tracker: Tracker { ids, dropped_ms, written }, .. } = self;
+        if let Observation::Noted(fact) = observation {
+            coverage.note(fact);
+        }
+        match observation {
+            Observation::Booted { view, disk } => {
+                let is_first = ids.insert(node, view.identity.node).is_none();
+                coverage.hit_if(Situation::JoinedLate, is_first && !self.plan.starts_first(node));
+                coverage.hit_if(Situation::CameBackEmpty, *disk == DiskContinuity::Broken && view.cells.is_empty());
+            }
+            Observation::Published { before, after, wall } => {
+                let is_ahead = wall.0 > self.conditions.calendar_ms(at_ms) + AHEAD_MS;
+                let has_purged = before.entries.mark() < after.entries.mark();
+                coverage.hit_if(Situation::PurgedAhead, has_purged && is_ahead);
+                coverage.hit_if(Situation::BehindPurgeMark, *wall < before.entries.mark());
+            }
+            Observation::Noted(Fact::Dropped { .. }) => {
+                dropped_ms.insert(node, at_ms);
+                coverage.hit_if(Situation::DroppedWhileCut, cut.touches(node));
+            }
+            Observation::Noted(Fact::BrokenOff { from, after_ms, .. }) => {
+                let mut ends = dropped_ms.iter().filter(|(end, _)| **end == node || ids.get(end) == Some(from));
+                coverage.hit_if(Situation::DroppedInTransfer, ends.any(|(_, ms)| ms + after_ms >= at_ms));
+            }
+            Observation::Wrote(batch) => {
+                for (key, cell) in batch.cells() {
+                    if cell.siblings().next().is_some() && written.insert(key.collection) {
+                        self.tally.add("collection", model::names::collection(key.collection));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Nodes do not report lookups, so one is inferred from an answer about a token whose key or client was unknown.
+    pub(super) fn cover_introspection(&mut self, token: &MintedToken, asked: &View) {
+        let knows_key = asked.token_keys.contains_key(&*token.kid) || asked.key_is_withdrawn(&token.kid);
+        let knows_client = asked.cells.iter().any(|(key, _)| *key.id == *token.client);
+        self.coverage.hit_if(Situation::PullOnMiss, !(knows_key && knows_client));
+    }
+}

@@ -1,0 +1,221 @@
+//! Runs a plan on a simulated cluster: its steps, faults, calls and final verdict. All simulated modes share this
+//! code, and each supplies its own nodes, network and time.
+
+mod accountability;
+pub mod actions;
+pub mod byzantine;
+pub(crate) mod conditions;
+mod coverage;
+mod logouts;
+mod names;
+mod newcomers;
+mod nodes;
+mod operations;
+mod outages;
+pub(crate) mod phases;
+mod probes;
+pub(crate) mod recording;
+pub(crate) mod recovery;
+mod request;
+pub(crate) mod responses;
+pub(crate) mod scheduler;
+pub(crate) mod serving;
+pub mod snapshot;
+pub(crate) mod steps;
+pub(crate) mod targets;
+mod validate;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use symbolon_core::crypto::Crypto;
+use symbolon_core::link::Secrets;
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_engine::Counts;
+
+use self::byzantine::{ForgedFrame, ForgeryLog, MemberSecrets};
+pub use self::names::{Issued, NameBindings};
+pub use self::nodes::{FaultEnd, Links, Nodes};
+pub use self::outages::AppOutages;
+pub use self::phases::Verdict;
+pub use self::request::{CoreCall, HttpCall, StepRequest};
+pub use self::scheduler::ActResult;
+use self::snapshot::ViewSnapshot;
+use crate::checks::{Checks, MintedToken, Observation};
+use crate::client::Admission;
+use crate::coverage::{Coverage, Tally};
+use crate::environment::conditions::{Conditions, NodeFaults};
+use crate::history::Recorder;
+use crate::model::IntrospectionResult;
+use crate::plan::{KeyedRng, Plan};
+use crate::workload::Workload;
+
+/// The run state that all simulated modes share.
+pub struct Run {
+    pub plan: Arc<Plan>,
+    pub chance: KeyedRng,
+    pub script: scheduler::PlanProgress,
+    pub checks: Checks,
+    pub conditions: Conditions,
+    pub serving: serving::ServingCheck,
+    pub names: NameBindings,
+    pub targets: targets::Targets,
+    pub app_outages: AppOutages,
+    /// All tokens that were issued. `named` gives the index of the token that a name of the plan stands for.
+    pub tokens: Vec<MintedToken>,
+    pub named: BTreeMap<String, usize>,
+    /// The results of all introspections.
+    pub judgements: Vec<IntrospectionResult>,
+    pub open: BTreeMap<u64, responses::PendingCall>,
+    pub calls: u64,
+    pub counts: Counts,
+    pub said: ForgeryLog,
+    pub coverage: Coverage,
+    /// What the run exercised: routes, collections, credentials and so on.
+    pub tally: Tally,
+    tracker: coverage::Tracker,
+    /// The recorder that writes the run's history, if the run keeps one.
+    pub recorder: Option<Box<Recorder>>,
+    pub healed: bool,
+    /// A failure that no check found, such as a node that does not boot.
+    pub trouble: Option<String>,
+}
+
+/// A simulated cluster. It extends [`Nodes`] with the time, state access and recording that plans and checks need.
+pub trait SimulatedCluster: Nodes {
+    /// The run state that all simulated modes share.
+    fn run(&self) -> &Run;
+    fn run_mut(&mut self) -> &mut Run;
+    /// Passes an observation at this node to all checks.
+    fn see(&mut self, node: usize, observation: &Observation<'_>);
+    /// The recorder of the history, if there is one.
+    fn recorder(&mut self) -> Option<&mut Recorder>;
+
+    fn at_ms(&self) -> u64;
+    /// The interval between convergence checks, in milliseconds.
+    fn look_ms(&self) -> u64;
+    /// Runs the fault phase, up to the heal. Returns false on a failure.
+    fn storm(&mut self) -> bool;
+    /// Lets time pass up to this instant. Returns false once something has failed.
+    fn pass_until(&mut self, end_ms: u64) -> bool;
+    /// Schedules the plan to continue at this time, or soon after.
+    fn wake(&mut self, at_ms: u64);
+
+    /// The faults that are injected into a node now.
+    fn faults(&self, _node: usize) -> NodeFaults {
+        NodeFaults::default()
+    }
+    /// Advances the wall clocks of all nodes and callers.
+    fn advance_calendar(&mut self, _span_ms: u64) {}
+    /// Reloads a node whose write has failed, in a mode without the production code that does so.
+    fn retry_disk(&mut self, _node: usize) {}
+    /// Replaces a stopped node's data and its list of members by those of a backup.
+    fn restore_members(&mut self, _node: usize, _backup: &str) {}
+    /// Installs the current build on a stopped node.
+    fn upgrade(&mut self, _node: usize) {}
+    /// Runs `symbolon node resume`, perhaps with the ID of a peer.
+    fn resume_node(&mut self, _node: usize, _peer: Option<String>) {}
+
+    /// A node with its secret keys, as an attacker who stole them sees it.
+    fn member(&self, node: usize) -> MemberSecrets;
+    /// The replica link secrets that a node is configured with.
+    fn link_secrets(&self, _node: usize) -> Secrets {
+        Secrets::default()
+    }
+    /// Stores what a newcomer received when it joined, before its first start.
+    fn store_admission(&mut self, node: usize, admission: Admission);
+    /// The view that a node publishes, while it runs.
+    fn view(&self, node: usize) -> Option<Arc<View>>;
+    /// The view from which a node answers callers.
+    fn shown(&self, node: usize) -> Option<Arc<View>> {
+        self.view(node)
+    }
+    fn now(&self, node: usize) -> Now;
+    fn crypto(&self, node: usize) -> &Crypto;
+    /// The number of requests that a node has sent to peers.
+    fn asked(&self, node: usize) -> u64;
+    /// Whether no write of a node is waiting or under way.
+    fn disk_is_idle(&self, node: usize) -> bool;
+    /// The replicated audit entries in a node's database since this time. `None` without a real database.
+    fn audit_keys(&self, _node: usize, _since_ms: i64) -> Option<Vec<AuditKey>> {
+        None
+    }
+    fn clear_up(&mut self) {}
+    /// Delivers a forged frame. It travels like other frames, but awaits no reply and is exempt from the fault
+    /// profile.
+    fn bring(&mut self, sealed: ForgedFrame);
+    /// Starts a process with the identity of another node and a copy of its disk. Returns false if a process runs on
+    /// the node already, or if there is nothing to copy.
+    fn begin_as(&mut self, node: usize, of: usize) -> bool;
+    /// Sends a call in the form that this mode uses. Its result goes to `responses::handle_result` under this number.
+    /// With `repeats`, the call may be retried while the node is not ready.
+    fn ask(&mut self, node: usize, number: u64, call: (CoreCall, HttpCall), repeats: bool);
+    /// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
+    fn show_forgeries(&mut self, _node: usize, _token: &MintedToken, _view: &Arc<View>) {}
+}
+
+impl dyn SimulatedCluster + '_ {
+    /// Records something in the history, if there is one.
+    pub fn with_recorder(&mut self, record: impl FnOnce(&mut Recorder)) {
+        if let Some(recorder) = self.recorder() {
+            record(recorder);
+        }
+    }
+}
+
+impl Run {
+    /// The state of a run that has not begun.
+    pub fn new(plan: &Plan) -> Run {
+        let mut run = Run {
+            plan: Arc::new(plan.clone()),
+            chance: KeyedRng::of(plan.seed, 50),
+            script: scheduler::PlanProgress::default(),
+            checks: Checks::new(plan),
+            conditions: Conditions::new(plan),
+            serving: serving::ServingCheck::new(plan),
+            names: NameBindings::default(),
+            app_outages: AppOutages::default(),
+            targets: targets::Targets::default(),
+            tokens: Vec::new(),
+            named: BTreeMap::new(),
+            judgements: Vec::new(),
+            open: BTreeMap::new(),
+            calls: 0,
+            counts: Counts::default(),
+            said: ForgeryLog::default(),
+            coverage: Coverage::default(),
+            tally: Tally::default(),
+            tracker: coverage::Tracker::default(),
+            recorder: None,
+            healed: false,
+            trouble: None,
+        };
+        if plan.has_workload() {
+            run.names.workload = Workload::new(plan, run.tally.clone());
+            run.checks.add("credentials", Box::new(run.names.workload.clone()));
+        }
+        run
+    }
+
+    pub fn is_passing(&self) -> bool {
+        self.checks.failure().is_none() && self.trouble.is_none()
+    }
+
+    /// Allocates a number for a new call, unique within the run.
+    pub fn next_call_number(&mut self) -> u64 {
+        self.calls += 1;
+        self.calls
+    }
+
+    /// The token that a name of the plan stands for.
+    pub fn token(&self, name: &str) -> Option<&MintedToken> {
+        self.tokens.get(*self.named.get(name)?)
+    }
+}
+
+/// Combines a view with the node's present clocks and its cryptography, to check tokens and sessions against it.
+pub fn node_snapshot<'s>(cluster: &'s dyn SimulatedCluster, node: usize, view: &'s View) -> ViewSnapshot<'s> {
+    ViewSnapshot { view, crypto: cluster.crypto(node), now: cluster.now(node) }
+}

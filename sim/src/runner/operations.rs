@@ -1,0 +1,47 @@
+//! Converts the plan's requests and their responses to JSON, for the client history of an inspected run.
+
+use serde_json::{Map, Value, json};
+
+use crate::client::CallResult;
+use crate::history::MAX_TEXT_CHARS;
+use crate::history::Recorder;
+use crate::plan::action::StepAction;
+
+/// A request, as in `{"verb": "token", "arguments": {"token": "t1", "client": "shop"}}`. The arguments are the step's
+/// `do` table.
+pub fn input(verb: &StepAction) -> Value {
+    let mut arguments: Map<String, Value> = match serde_json::to_value(verb) {
+        Ok(Value::Object(table)) => table,
+        _ => Map::new(),
+    };
+    arguments.retain(|_, value| !value.is_null());
+    json!({ "verb": verb.key(), "arguments": arguments })
+}
+
+/// A response, as `{"ok": true, "result": …}` or `{"ok": false, "error": "…"}`. A result names the kinds of
+/// credentials that were issued, and never contains their values.
+pub fn output(recorder: &Recorder, heard: &Result<CallResult, String>) -> Value {
+    let result = match heard {
+        Err(error) | Ok(CallResult::Errand(Err(error))) => {
+            let error: String = recorder.translate(error).chars().take(MAX_TEXT_CHARS).collect();
+            return json!({ "ok": false, "error": error });
+        }
+        Ok(CallResult::Done | CallResult::Errand(Ok(())) | CallResult::Admitted(_)) => return json!({ "ok": true }),
+        Ok(CallResult::Active(active)) => json!({ "active": active }),
+        Ok(CallResult::Session(session)) => json!({ "issued": ["session"], "admin": session.admin }),
+        Ok(CallResult::Tokens { refresh, id, .. }) => {
+            let optional = [refresh.as_ref().map(|_| "refresh_token"), id.as_ref().map(|_| "id_token")];
+            let issued: Vec<&str> = ["access_token"].into_iter().chain(optional.into_iter().flatten()).collect();
+            json!({ "issued": issued })
+        }
+        Ok(CallResult::Client(_)) => json!({ "issued": ["client"] }),
+        Ok(CallResult::Secret(_)) => json!({ "issued": ["client_secret"] }),
+        Ok(CallResult::Code(_)) => json!({ "issued": ["code"] }),
+        Ok(CallResult::Token(_)) => json!({ "issued": ["access_token"] }),
+        Ok(CallResult::Invitation(_)) => json!({ "issued": ["invitation"] }),
+        Ok(CallResult::Device(_)) => json!({ "issued": ["device_code", "user_code"] }),
+        Ok(CallResult::Link(_)) => json!({ "issued": ["link"] }),
+        Ok(CallResult::Codes(_)) => json!({ "issued": ["recovery_codes"] }),
+    };
+    json!({ "ok": true, "result": result })
+}

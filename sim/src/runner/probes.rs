@@ -1,0 +1,37 @@
+//! Runs the periodic checks of the mixed workload.
+
+use super::SimulatedCluster;
+use super::nodes::Nodes;
+use crate::checks::Failure;
+use crate::plan::Span;
+use crate::workload::{self, ProbedNode};
+
+/// How often responses are checked and nodes are probed.
+const TICK: Span = Span::of_ms(100);
+
+/// Starts the periodic checks, unless they are running.
+pub(super) fn start(cluster: &mut dyn SimulatedCluster) {
+    if cluster.run().names.workload.mark_started() {
+        tick(cluster);
+    }
+}
+
+fn tick(nodes: &mut dyn Nodes) {
+    let Some(cluster) = nodes.stage() else { return };
+    let probed = (0..cluster.plan().nodes.len()).filter(|node| cluster.answers(*node)).filter_map(|node| {
+        Some(ProbedNode {
+            node,
+            view: cluster.shown(node)?,
+            now: cluster.now(node),
+            is_disk_idle: cluster.disk_is_idle(node),
+        })
+    });
+    let run = cluster.run();
+    match workload::check(&run.names.workload, cluster.plan(), &run.conditions, cluster.at_ms(), probed) {
+        Ok(()) => cluster.schedule(TICK, Box::new(tick)),
+        Err((node, (check, what))) => {
+            let failure = Failure { check, at_ms: cluster.at_ms(), node: Some(node), what };
+            cluster.run_mut().checks.fail(failure);
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Handles responses to the plan's calls: binds names to the results and passes them to the checks.
+
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+use symbolon_core::state::{EntryId, View};
+use symbolon_core::time::Wall;
+
+use super::request::BindNamesFn;
+use super::{Run, SimulatedCluster, newcomers, node_snapshot, operations, recording, scheduler};
+use crate::checks::{MintedToken, Moment, Observation, is_missing_changes};
+use crate::client::{Call, CallResult, PasswordLinkCall};
+use crate::coverage::Situation;
+use crate::model::IntrospectionResult;
+use crate::plan::action::{Introspect, StepAction};
+
+/// A call that is under way.
+pub struct PendingCall {
+    pub node: usize,
+    pub verb: StepAction,
+    /// The index of the call's step among the acts of the plan, and in the history.
+    act: usize,
+    step: Option<usize>,
+    call: Call,
+    bind_names: Option<BindNamesFn>,
+    asked_ms: u64,
+    /// The view and the clock of the node at the time of the call.
+    initial_state: Option<(Arc<View>, Wall)>,
+    /// The views that the node has published since the call began.
+    pub later: Vec<Arc<View>>,
+    /// For an introspection, the index of the token among all tokens, and whether the caller may introspect it. The
+    /// token's name would not do, because the plan may give that name to another token meanwhile.
+    token: Option<(usize, bool)>,
+}
+
+impl PendingCall {
+    /// Whether the node knew that it was expelled or had lost a clock vote. Scenarios send requests to such a node to
+    /// show that they have no effect.
+    fn went_to_excluded_node(&self) -> bool {
+        let mut reasons = self.initial_state.iter().flat_map(|(view, _)| &view.readiness.reasons);
+        reasons.any(|(reason, _)| matches!(*reason, "not_a_member" | "clock_outvoted"))
+    }
+
+    pub fn new(
+        cluster: &mut dyn SimulatedCluster,
+        node: usize,
+        verb: &StepAction,
+        call: Call,
+        learn: BindNamesFn,
+    ) -> PendingCall {
+        let token = match verb {
+            StepAction::Introspect(introspect) => introspection_target(cluster, introspect),
+            _ => None,
+        };
+        let asked = cluster.shown(node).map(|view| (view, cluster.now(node).wall));
+        PendingCall {
+            node,
+            verb: verb.clone(),
+            act: cluster.run().script.next,
+            step: cluster.recorder().and_then(|recorder| recorder.last_asked()),
+            call,
+            bind_names: Some(learn),
+            asked_ms: cluster.at_ms(),
+            initial_state: asked,
+            later: Vec::new(),
+            token,
+        }
+    }
+}
+
+/// The index of an introspected token, and whether the caller may know about it. Every client may know about its own
+/// tokens, and a client that was created with `audits` about all.
+fn introspection_target(
+    cluster: &dyn SimulatedCluster,
+    Introspect { token, by }: &Introspect,
+) -> Option<(usize, bool)> {
+    let run = cluster.run();
+    let owner = run.names.owner(token)?;
+    let by = by.as_ref().map_or(Some(owner), |by| run.names.client(by))?;
+    let may_know = by.id == owner.id || by.audits;
+    Some((*run.named.get(token)?, may_know))
+}
+
+/// Registers a call that is made now. Returns its number.
+pub fn begin(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u64 {
+    let number = cluster.run_mut().next_call_number();
+    cluster.with_recorder(|recorder| {
+        recorder.operation_began(number, pending.node, || operations::input(&pending.verb))
+    });
+    cluster.run_mut().open.insert(number, pending);
+    scheduler::register_call(cluster, number);
+    number
+}
+
+/// Handles the result of a call, or the reason why it was refused.
+pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Result<CallResult, String>) {
+    let is_awaited = scheduler::complete_call(cluster, number);
+    let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
+    cluster.with_recorder(|recorder| {
+        recorder.operation_returned(number, |recorder| operations::output(recorder, &result))
+    });
+    cluster.with_recorder(|recorder| recorder.resume(pending.step));
+    let succeeded = result.is_ok();
+    if let Err(why) = &result {
+        let (at_ms, Run { plan, checks, .. }) = (cluster.at_ms(), cluster.run_mut());
+        checks.rejected(Moment { at_ms, node: pending.node, plan }, &pending.call, why);
+    }
+    match &result {
+        Ok(result) => {
+            if let Call::PasswordLink(PasswordLinkCall::Use { link, .. }) = &pending.call
+                && cluster.run_mut().names.was_used(link, pending.node)
+            {
+                cluster.run_mut().coverage.hit(Situation::LinkUsedApart);
+            }
+            cluster.see(
+                pending.node,
+                &Observation::Heard { call: &pending.call, asked_ms: pending.asked_ms, heard: result },
+            );
+            cluster.run_mut().targets.record(&pending.verb);
+            let learn = pending.bind_names.take();
+            learn.into_iter().for_each(|learn| learn(&mut cluster.run_mut().names, result));
+        }
+        Err(why) if is_awaited && pending.went_to_excluded_node() && !scheduler::must_be_refused(cluster) => {
+            cluster.with_recorder(|recorder| recorder.last_request_failed(why));
+        }
+        Err(why) if is_awaited => cluster.refuse(why),
+        Err(why) => {
+            cluster.with_recorder(|recorder| {
+                recorder.resume(pending.step);
+                recorder.no_effect(why);
+            });
+            cluster.run_mut().script.refused_unawaited.insert(pending.act, why.clone());
+        }
+    }
+    match (&pending.verb, result) {
+        (StepAction::Token(token), Ok(CallResult::Token(value))) => {
+            on_token_issued(cluster, pending.node, &token.token, value)
+        }
+        (StepAction::Join(join), Ok(CallResult::Admitted(admission))) => {
+            newcomers::admit(cluster, &join.node, admission)
+        }
+        (StepAction::Introspect(introspect), result) => {
+            let active = match result {
+                Ok(CallResult::Active(active)) => Some(active),
+                _ => None,
+            };
+            on_introspection(cluster, &pending, &introspect.token, active);
+        }
+        _ => {}
+    }
+    if succeeded {
+        cluster.with_recorder(|recorder| {
+            recorder.resume(pending.step);
+            recorder.succeeded(pending.node);
+        });
+    }
+}
+
+/// Drops the pending calls to a node whose process has exited, because they will get no response.
+pub fn cancel(cluster: &mut dyn SimulatedCluster, node: usize) {
+    let of_node = cluster.run().open.iter().filter(|(_, pending)| pending.node == node);
+    for number in of_node.map(|(number, _)| *number).collect::<Vec<_>>() {
+        cluster.run_mut().open.remove(&number);
+        scheduler::complete_call(cluster, number);
+    }
+}
+
+fn on_token_issued(cluster: &mut dyn SimulatedCluster, node: usize, name: &str, value: String) {
+    match decode_token(value, name, node) {
+        Some(minted) => {
+            cluster.with_recorder(|recorder| recording::token_issued(recorder, node, &minted));
+            cluster.see(node, &Observation::Issued(&minted));
+            let run = cluster.run_mut();
+            run.named.insert(name.to_owned(), run.tokens.len());
+            run.tokens.push(minted);
+        }
+        None => {
+            let problem = format!("{} issued a malformed token", cluster.plan().nodes[node]);
+            cluster.run_mut().trouble.get_or_insert(problem);
+        }
+    }
+}
+
+/// Handles the result of an introspection. If the token's validity at the node changed during the call, both answers
+/// are right, and the checks do not see the result.
+fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, name: &str, active: Option<bool>) {
+    let node = pending.node;
+    cluster.run_mut().judgements.push(IntrospectionResult { token: name.to_owned(), node, active });
+    let (Some(active), Some((view, asked)), Some((at, may_know))) = (active, &pending.initial_state, pending.token)
+    else {
+        return;
+    };
+    let (token, asked) = (cluster.run().tokens[at].clone(), *asked);
+    cluster.run_mut().cover_introspection(&token, view);
+    if !may_know {
+        return cluster.see(node, &Observation::Overheard { token: &token, active });
+    }
+    if is_missing_changes(view) && pending.later.iter().any(|view| !is_missing_changes(view)) {
+        return;
+    }
+    let answered = cluster.now(node).wall;
+    if !pending.later.is_empty() || answered != asked {
+        let accepts = |view: &Arc<View>, wall: Wall| node_snapshot(cluster, node, view).at(wall).accepts(&token);
+        // A clock that was set back during the call may have shown an earlier time than at either end.
+        let earliest = if answered < asked { Wall(answered.0 - (cluster.at_ms() - pending.asked_ms)) } else { asked };
+        let mut verdicts = std::iter::once(view)
+            .chain(&pending.later)
+            .flat_map(|view| [asked, earliest, answered].map(|wall| accepts(view, wall)));
+        let before = verdicts.next();
+        if !verdicts.all(|verdict| Some(verdict) == before) {
+            return;
+        }
+    }
+    cluster.with_recorder(|recorder| recording::token_introspected(recorder, node, &token, active));
+    cluster.see(node, &Observation::Judged { token: &token, active, view, wall: asked });
+    cluster.show_forgeries(node, &token, view);
+}
+
+/// Decodes an access token's header and claims for the checks. Returns `None` if the token is malformed.
+fn decode_token(token: String, name: &str, issuer: usize) -> Option<MintedToken> {
+    let mut parts = token.split('.').map(|part| URL_SAFE_NO_PAD.decode(part));
+    let mut part = || -> Option<Value> { serde_json::from_slice(&parts.next()?.ok()?).ok() };
+    let (header, claims) = (part()?, part()?);
+    let id = URL_SAFE_NO_PAD.decode(claims["jti"].as_str()?).ok()?;
+    Some(MintedToken {
+        kid: header["kid"].as_str()?.into(),
+        expires: Wall::from_seconds(claims["exp"].as_u64()?),
+        id: EntryId::token(id.try_into().ok()?),
+        client: claims["client_id"].as_str()?.to_owned(),
+        name: name.to_owned(),
+        issuer,
+        token,
+    })
+}

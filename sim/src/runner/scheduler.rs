@@ -1,0 +1,309 @@
+//! Schedules a plan's steps and expectations: decides when each starts and detects when it ends. Other modules
+//! execute them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use symbolon_core::state::View;
+use symbolon_engine::report::skipped;
+
+use super::{SimulatedCluster, conditions, node_snapshot, phases, steps, targets};
+use crate::checks::{Failure, describe_differences};
+use crate::history::HistoryEvent;
+use crate::plan::action::StepAction;
+use crate::plan::{Act, Expect, PlanItem, Step};
+
+const POLL_MS: u64 = 5;
+/// A step that needs longer than this has failed.
+const STEP_TIMEOUT_MS: u64 = 30_000;
+
+#[derive(Default)]
+pub struct PlanProgress {
+    pub next: usize,
+    /// The condition that the current act waits for, and the time at which it began to wait.
+    awaits: Option<(WaitCondition, u64)>,
+    /// The numbers of the current step's calls that have not been answered yet.
+    calls: BTreeSet<u64>,
+    /// True while the step that is under way makes its calls.
+    collects_calls: bool,
+    /// The time at which all faults end. It is set once the last act is over.
+    heals_ms: Option<u64>,
+    /// The time at which all `skip-time` steps so far are complete.
+    last_hop_ms: u64,
+    /// The reason why the step that is under way was refused, if it has to be refused.
+    refusal: Option<String>,
+    /// The reason why the current step was skipped, once for each node on which it was.
+    skips: Vec<String>,
+    /// When the act that is under way began.
+    began_ms: Option<u64>,
+    done: Vec<ActResult>,
+    /// The rejection reasons of steps with `at`, by step index. These steps are not awaited, so they do not fail the
+    /// run.
+    pub refused_unawaited: BTreeMap<usize, String>,
+}
+
+impl PlanProgress {
+    /// The results of all acts that were reached.
+    pub fn take_results(&mut self) -> Vec<ActResult> {
+        for done in &mut self.done {
+            if let (Ok(saw), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
+                *saw = format!("rejected (the run did not wait for this step): {why}");
+            }
+        }
+        std::mem::take(&mut self.done)
+    }
+}
+
+enum WaitCondition {
+    /// All calls of the step are answered.
+    Answers,
+    Ready(Vec<usize>),
+    Expectation,
+    Time(u64),
+}
+
+/// Plays the acts that can begin now. After the last one, it ends all faults.
+pub fn advance(cluster: &mut dyn SimulatedCluster) {
+    while cluster.run().is_passing() && !cluster.run().healed {
+        let now_ms = cluster.at_ms();
+        targets::resolve_next(cluster.run_mut(), now_ms);
+        let plan = cluster.run().plan.clone();
+        let progress = &mut cluster.run_mut().script;
+        let Some(act) = plan.acts.get(progress.next) else {
+            let heals_ms =
+                *progress.heals_ms.get_or_insert(plan.until.ms().max(now_ms).max(progress.last_hop_ms) + 1);
+            match now_ms >= heals_ms {
+                true => conditions::around(cluster, steps::heal),
+                false => cluster.wake(heals_ms),
+            }
+            return;
+        };
+        if !is_over(cluster, act) {
+            return;
+        }
+        finish_act(cluster, act);
+        cluster.run_mut().script.next += 1;
+    }
+}
+
+/// Whether the act has ended, so that the next one may begin. If not, another check is scheduled in time.
+fn is_over(cluster: &mut dyn SimulatedCluster, act: &Act) -> bool {
+    let now_ms = cluster.at_ms();
+    match (cluster.run_mut().script.awaits.take(), &act.what) {
+        (None, PlanItem::Step(step)) => begin(cluster, act, step),
+        (None, PlanItem::Expect(expect)) => {
+            record_scene(cluster, act);
+            poll_expectation(cluster, act, expect, now_ms)
+        }
+        (Some((WaitCondition::Expectation, since_ms)), PlanItem::Expect(expect)) => {
+            poll_expectation(cluster, act, expect, since_ms)
+        }
+        (Some((WaitCondition::Answers, since_ms)), _) => {
+            cluster.run().script.calls.is_empty() || wait_on(cluster, act, WaitCondition::Answers, since_ms)
+        }
+        (Some((WaitCondition::Ready(nodes), since_ms)), _) => {
+            let is_ready = |node: &usize| cluster.view(*node).is_some_and(|view| view.readiness.is_ready());
+            nodes.iter().all(is_ready) || wait_on(cluster, act, WaitCondition::Ready(nodes), since_ms)
+        }
+        (Some((WaitCondition::Time(at_ms), _)), PlanItem::Step(step)) if now_ms >= at_ms => match step.verb {
+            StepAction::Wait(_) => true,
+            StepAction::SkipTime(_) if step.at.is_none() => true,
+            _ => begin(cluster, act, step),
+        },
+        (awaits @ Some((WaitCondition::Time(_) | WaitCondition::Expectation, _)), _) => {
+            cluster.run_mut().script.awaits = awaits;
+            false
+        }
+    }
+}
+
+fn record_scene(cluster: &mut dyn SimulatedCluster, act: &Act) {
+    if let Some(scene) = &act.scene {
+        cluster.with_recorder(|recorder| recorder.entry(None, HistoryEvent::Scene { title: scene.clone() }));
+    }
+}
+
+/// Records the end of an act. If the act is a step that had to be refused and was not, it has failed.
+fn finish_act(cluster: &mut dyn SimulatedCluster, act: &Act) {
+    let must_fail = must_be_refused(cluster);
+    let skips = std::mem::take(&mut cluster.run_mut().script.skips);
+    let is_skipped =
+        |step: &Step| step.on.resolve(&cluster.plan().nodes).is_ok_and(|nodes| nodes.len() <= skips.len());
+    let skip = skips.first().filter(|_| matches!(&act.what, PlanItem::Step(step) if is_skipped(step)));
+    match cluster.run_mut().script.refusal.take() {
+        Some(why) if must_fail => record_result(cluster, Ok(format!("rejected as expected: {why}"))),
+        None if must_fail => {
+            fail(cluster, act.line, "step", "the step succeeded, but was expected to be rejected".into())
+        }
+        _ => record_result(cluster, Ok(skip.map_or(String::new(), |why| format!("{}{why}", skipped::PREFIX)))),
+    }
+}
+
+fn record_result(cluster: &mut dyn SimulatedCluster, saw: Result<String, String>) {
+    let ended_ms = cluster.at_ms();
+    let progress = &mut cluster.run_mut().script;
+    // A failed act is reported again when it ends. Only its first result is kept.
+    if progress.done.last().is_some_and(|last| last.act == progress.next) {
+        return;
+    }
+    let began_ms = progress.began_ms.take().unwrap_or(ended_ms);
+    progress.done.push(ActResult { act: progress.next, began_ms, ended_ms, saw });
+}
+
+/// Begins a step. Returns whether it has ended as well.
+fn begin(cluster: &mut dyn SimulatedCluster, act: &Act, step: &Step) -> bool {
+    let now_ms = cluster.at_ms();
+    if let Some(at) = step.at
+        && at.ms() > now_ms
+    {
+        return wait_until(cluster, at.ms());
+    }
+    record_scene(cluster, act);
+    cluster.run_mut().script.began_ms = Some(now_ms);
+    let nodes = step.on.resolve(&cluster.plan().nodes).unwrap_or_default();
+    if let StepAction::Wait(wait) = &step.verb {
+        return wait_until(cluster, now_ms + wait.span.ms());
+    }
+    cluster.run_mut().script.collects_calls = step.at.is_none();
+    conditions::around(cluster, |cluster| steps::step(cluster, &nodes, &step.verb));
+    if let StepAction::SkipTime(skip) = &step.verb {
+        let end_ms = now_ms + skip.duration_ms(cluster.plan());
+        let progress = &mut cluster.run_mut().script;
+        progress.last_hop_ms = progress.last_hop_ms.max(end_ms);
+    }
+    cluster.run_mut().script.collects_calls = false;
+    match &step.verb {
+        _ if step.at.is_some() => true,
+        StepAction::SkipTime(_) => {
+            let end_ms = cluster.run().script.last_hop_ms;
+            wait_until(cluster, end_ms + 1)
+        }
+        StepAction::Restart(_) => wait_on(cluster, act, WaitCondition::Ready(nodes), now_ms),
+        _ => cluster.run().script.calls.is_empty() || wait_on(cluster, act, WaitCondition::Answers, now_ms),
+    }
+}
+
+fn wait_until(cluster: &mut dyn SimulatedCluster, at_ms: u64) -> bool {
+    cluster.run_mut().script.awaits = Some((WaitCondition::Time(at_ms), at_ms));
+    cluster.wake(at_ms);
+    false
+}
+
+fn wait_on(cluster: &mut dyn SimulatedCluster, act: &Act, awaits: WaitCondition, since_ms: u64) -> bool {
+    let now_ms = cluster.at_ms();
+    if now_ms >= since_ms + STEP_TIMEOUT_MS {
+        fail(cluster, act.line, "step", "the step did not finish".into());
+        return false;
+    }
+    cluster.run_mut().script.awaits = Some((awaits, since_ms));
+    cluster.wake(now_ms + POLL_MS);
+    false
+}
+
+/// Whether an expectation holds on all its nodes. If it does not and its time is over, the run has failed.
+fn poll_expectation(cluster: &mut dyn SimulatedCluster, act: &Act, expect: &Expect, since_ms: u64) -> bool {
+    let now_ms = cluster.at_ms();
+    cluster.run_mut().script.began_ms = Some(since_ms);
+    let nodes = expect.on.resolve(&cluster.plan().nodes).unwrap_or_default();
+    let Err(seen) = check_expectation(cluster, expect, &nodes) else {
+        let took_ms = now_ms - since_ms;
+        let after = if took_ms == 0 { String::new() } else { format!(", after {took_ms} ms") };
+        let title = format!("on {}{after}: {}", expect.on.label(), expect.title());
+        cluster.with_recorder(|recorder| recorder.entry(None, HistoryEvent::Expected { title, held: true }));
+        return true;
+    };
+    let within_ms = expect.within.map_or(0, |within| within.ms());
+    if now_ms >= since_ms + within_ms {
+        fail(cluster, act.line, "expectation", format!("{}: {seen}, after {within_ms} ms", expect.title()));
+        return false;
+    }
+    cluster.run_mut().script.awaits = Some((WaitCondition::Expectation, since_ms));
+    cluster.wake((now_ms + POLL_MS).min(since_ms + within_ms));
+    false
+}
+
+/// Whether everything that is expected holds on these nodes now.
+fn check_expectation(cluster: &dyn SimulatedCluster, expect: &Expect, nodes: &[usize]) -> Result<(), String> {
+    let names = &cluster.plan().nodes;
+    let mut views: Vec<Arc<View>> = Vec::with_capacity(nodes.len());
+    for node in nodes {
+        let name = &names[*node];
+        let view = cluster.view(*node).ok_or_else(|| format!("{name} is down"))?;
+        node_snapshot(cluster, *node, &view)
+            .satisfies(expect, cluster.run())
+            .map_err(|seen| format!("{name}: {seen}"))?;
+        views.push(view);
+    }
+    if expect.converged == Some(true)
+        && let Some(at) = views.windows(2).position(|pair| !phases::same_state(&pair[0], &pair[1]))
+    {
+        let parts = Some(describe_differences(&views[at], &views[at + 1])).filter(|parts| !parts.is_empty());
+        let parts = parts.unwrap_or_else(|| "signing keys".into());
+        return Err(format!("{} and {} differ in {parts}", names[nodes[at]], names[nodes[at + 1]]));
+    }
+    Ok(())
+}
+
+/// Whether the step that is under way must be refused.
+pub fn must_be_refused(cluster: &dyn SimulatedCluster) -> bool {
+    let act = cluster.plan().acts.get(cluster.run().script.next);
+    act.is_some_and(|act| matches!(&act.what, PlanItem::Step(Step { refused: true, .. })))
+}
+
+/// Notes a new call. It belongs to the step that is under way if that step makes its calls now.
+pub fn register_call(cluster: &mut dyn SimulatedCluster, number: u64) {
+    let progress = &mut cluster.run_mut().script;
+    if progress.collects_calls {
+        progress.calls.insert(number);
+    }
+}
+
+/// Notes that a call was answered, or never will be. Returns whether it belongs to the current step.
+pub fn complete_call(cluster: &mut dyn SimulatedCluster, number: u64) -> bool {
+    cluster.run_mut().script.calls.remove(&number)
+}
+
+/// Handles a rejected call. The run fails unless the step expects the rejection or the plan is lenient.
+pub fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
+    cluster.with_recorder(|recorder| recorder.last_request_failed(why));
+    had_no_effect(cluster, why);
+}
+
+/// Handles a step that cannot be attempted, because its target does not exist or its node is down. The run fails in the
+/// same cases as for [`refused`].
+pub fn skip(cluster: &mut dyn SimulatedCluster, why: &str) {
+    cluster.with_recorder(|recorder| recorder.skipped(why));
+    cluster.run_mut().script.skips.push(why.to_owned());
+    had_no_effect(cluster, why);
+}
+
+fn had_no_effect(cluster: &mut dyn SimulatedCluster, why: &str) {
+    if must_be_refused(cluster) {
+        cluster.run_mut().script.refusal = Some(why.to_owned());
+    } else if !cluster.plan().forgiving {
+        let line = cluster.plan().acts.get(cluster.run().script.next).map_or(0, |act| act.line);
+        fail(cluster, line, "step", why.to_owned());
+    }
+}
+
+/// Records that an act failed. Only the first failure is kept.
+fn fail(cluster: &mut dyn SimulatedCluster, line: usize, check: &'static str, what: String) {
+    if cluster.run().checks.failure().is_none() {
+        record_result(cluster, Err(what.clone()));
+    }
+    let at = if line == 0 { String::new() } else { format!("line {line}: ") };
+    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{what}") };
+    cluster.run_mut().checks.fail(failure);
+}
+
+/// The result of one act of a plan, with times of the simulated clock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ActResult {
+    /// The index of the act in the plan.
+    pub act: usize,
+    /// When the act began, in true time.
+    pub began_ms: u64,
+    pub ended_ms: u64,
+    /// The result of the act in words, or its error.
+    pub saw: Result<String, String>,
+}

@@ -1,0 +1,383 @@
+//! The check `serving`: the availability guarantee of `docs/concepts/guarantees.md`, in both modes. The injected faults
+//! determine whether a node must serve, must not validate, or may do either. Its published readiness has to match.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::crdt::VersionVector;
+use symbolon_core::state::{Activity, View};
+use symbolon_core::time::Wall;
+
+use super::SimulatedCluster;
+use crate::checks::Failure;
+use crate::environment::conditions::{Conditions, NodeFaults};
+use crate::plan::action::StepAction;
+use crate::plan::{Plan, Start};
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+const DAY_MS: u64 = 24 * HOUR_MS;
+const MAX_ABSENCE_MS: u64 = 7 * DAY_MS;
+/// A node waits for its peers 20 minutes after its last write, and an idle node writes about every ten minutes.
+const SHORT_STOP_MS: u64 = 8 * MINUTE_MS;
+/// A node trusts a clock that has been stable for this long.
+pub(super) const CLOCK_SETTLING_MS: u64 = MINUTE_MS;
+/// The time that a node may take to notice a condition of which no message informs it.
+pub const NOTICE_MS: u64 = 2_500;
+/// Plans enable no feature before this time.
+const STARTUP_MS: u64 = 300;
+
+enum Verdict {
+    MustServe { within_ms: u64 },
+    MustNotValidate(&'static str),
+    Either,
+}
+
+/// The effects of past faults on each node.
+#[derive(Default)]
+pub struct ServingCheck {
+    nodes: Vec<History>,
+    /// Members may reject each other because of an attack or the link secret, so the links do not show who can sync.
+    has_rejections: bool,
+    /// A node has lacked the keys of an older member, so it may have enabled a feature that excludes that member.
+    may_overlook_older: bool,
+    /// Such a feature is in use.
+    pub excludes_older: bool,
+}
+
+#[derive(Clone, Default)]
+struct History {
+    /// The faults and the calendar time at the latest sample at which the process ran.
+    faults: NodeFaults,
+    ran_ms: u64,
+    /// The latest start of the process or change of its clock.
+    clock_set_ms: u64,
+    /// Since when the node has been ready, and since when it has been unready although it must serve.
+    ready_since_ms: Option<u64>,
+    overdue_since_ms: Option<u64>,
+    /// The wall clock when the node last served, and the range of its readings since.
+    served_ms: Option<u64>,
+    wall_range_ms: Option<(u64, u64)>,
+    /// The clock has had a fault since the node last served with a correct one.
+    may_doubt_clock: bool,
+    was_far_ahead: bool,
+    /// The node has served with a majority that shares its time, since `clock_set_ms`.
+    is_clock_confirmed: bool,
+    may_be_unconfirmed: bool,
+    may_be_removed: bool,
+    /// The node has certainly been absent, and nothing can have ended its wait.
+    is_absent: bool,
+    /// The peers that the node may have met during that wait.
+    met: BTreeSet<usize>,
+    /// The process started after a short stop, and has neither served nor met a peer.
+    is_restarting_alone: bool,
+    /// After a restore on a new machine, the peers that cannot have responded yet.
+    unanswered: Option<BTreeSet<usize>>,
+    /// The changes that each running peer had when this process started, until a fault changes.
+    missed: Vec<VersionVector>,
+}
+
+impl ServingCheck {
+    pub(super) fn new(plan: &Plan) -> ServingCheck {
+        let has_rejections = plan.start == Start::Strangers || !plan.uninvited.is_empty();
+        ServingCheck { nodes: vec![History::default(); plan.nodes.len()], has_rejections, ..ServingCheck::default() }
+    }
+
+    /// Records the lasting effects of a step that begins.
+    pub(super) fn note_step(&mut self, plan: &Plan, node: usize, verb: &StepAction) {
+        self.has_rejections |= verb.is_hostile() || verb.needs_replica_link();
+        let removed = match verb {
+            StepAction::Expel(expel) => plan.place(&expel.node),
+            StepAction::Leave(_) => Some(node),
+            _ => None,
+        };
+        removed.into_iter().for_each(|node| self.nodes[node].may_be_removed = true);
+        if verb.loses_data() {
+            self.end_wait(node);
+            let history = &mut self.nodes[node];
+            (history.may_be_unconfirmed, history.served_ms, history.ready_since_ms) = (true, None, None);
+        }
+    }
+
+    /// Records that a node's list of members comes from a backup.
+    pub fn note_new_machine(&mut self, plan: &Plan, node: usize) {
+        let peers =
+            (0..plan.nodes.len()).filter(|peer| *peer != node && plan.invites(*peer) && !plan.is_newcomer(*peer));
+        self.nodes[node].unanswered = (plan.has_cluster_key() && plan.is_current(node)).then(|| peers.collect());
+    }
+
+    /// Records a command that may end the node's wait for its peers.
+    pub(super) fn end_wait(&mut self, node: usize) {
+        let history = &mut self.nodes[node];
+        history.is_absent = false;
+        history.unanswered.iter_mut().for_each(BTreeSet::clear);
+    }
+
+    pub fn is_on_new_machine(&self, node: usize) -> bool {
+        self.nodes[node].unanswered.is_some()
+    }
+
+    /// Whether the node's clock was more than a day fast, and the node has not recovered since.
+    pub(super) fn was_far_ahead(&self, node: usize) -> bool {
+        self.nodes[node].was_far_ahead
+    }
+
+    /// Whether the node's clock may show that it has not served for too long. A replaced database may have any age.
+    pub fn may_be_absent(&self, node: usize) -> bool {
+        let history = &self.nodes[node];
+        history.may_be_unconfirmed
+            || history.wall_range_ms.is_some_and(|(low, high)| high - low > MAX_ABSENCE_MS - HOUR_MS)
+    }
+}
+
+/// Updates the history of every running node, and compares its readiness with the verdict.
+pub(super) fn check(stage: &mut dyn SimulatedCluster) {
+    let mut serving = std::mem::take(&mut stage.run_mut().serving);
+    let (at_ms, nodes) = (stage.at_ms(), 0..stage.plan().nodes.len());
+    let (plan, conditions) = (stage.plan(), &stage.run().conditions);
+    let views = nodes.clone().map(|node| stage.shown(node)).collect();
+    let walls_ms = nodes.clone().map(|node| stage.now(node).wall.0).collect();
+    let sample = Sample { at_ms, plan, conditions, views, walls_ms };
+    sample.record_exclusion(&mut serving);
+    let mut running = nodes.filter(|node| conditions.faults(*node).process.is_some());
+    running.clone().for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
+    let failure = running.find_map(|node| {
+        sample.record_contacts(&mut serving, node);
+        let what = format!("{} {}", plan.nodes[node], sample.compare(&mut serving, node).err()?);
+        Some(Failure { check: "serving", at_ms, node: Some(node), what })
+    });
+    stage.run_mut().serving = serving;
+    failure.into_iter().for_each(|failure| stage.run_mut().checks.fail(failure));
+}
+
+/// The cluster at one instant.
+struct Sample<'a> {
+    at_ms: u64,
+    plan: &'a Plan,
+    conditions: &'a Conditions,
+    views: Vec<Option<Arc<View>>>,
+    walls_ms: Vec<u64>,
+}
+
+impl Sample<'_> {
+    /// The running peers with which the node may exchange some messages.
+    fn contacts(&self, node: usize) -> impl Iterator<Item = usize> {
+        let is_open = |from: usize, to: usize| !self.conditions.faults(from).blocked.contains(&to);
+        let runs = |peer: usize| self.conditions.faults(peer).process.is_some() || self.views[peer].is_some();
+        (0..self.views.len())
+            .filter(move |peer| *peer != node && runs(*peer) && (is_open(node, *peer) || is_open(*peer, node)))
+    }
+
+    /// The members that the node certainly reaches.
+    fn reached(&self, serving: &ServingCheck, node: usize) -> impl Iterator<Item = usize> {
+        self.contacts(node).filter(move |peer| {
+            self.conditions.reaches(node, *peer)
+                && !serving.nodes[*peer].may_be_removed
+                && self.are_peers(node, *peer)
+        })
+    }
+
+    fn are_peers(&self, a: usize, b: usize) -> bool {
+        let pins = |one: &View, other: &View| one.pinned.contains_key(&other.identity.node);
+        self.views[a].as_ref().zip(self.views[b].as_ref()).is_some_and(|(a, b)| pins(a, b) && pins(b, a))
+    }
+
+    fn is_ready(&self, node: usize) -> bool {
+        self.views[node].as_ref().is_some_and(|view| view.readiness.is_ready())
+    }
+
+    fn is_majority(&self, node: usize, count: usize) -> bool {
+        self.views[node].as_ref().is_some_and(|view| count * 2 > view.pinned.len() + 1)
+    }
+
+    fn drift_ms(&self) -> u64 {
+        self.plan.gossip.config().max_clock_drift.as_millis() as u64
+    }
+
+    fn clocks_agree(&self, a: usize, b: usize) -> bool {
+        self.walls_ms[a].abs_diff(self.walls_ms[b]) < self.drift_ms() / 2
+    }
+
+    fn record_exclusion(&self, serving: &mut ServingCheck) {
+        let views = || self.views.iter().flatten();
+        for older in (0..self.views.len()).filter(|node| !self.plan.is_current(*node) && self.at_ms >= STARTUP_MS) {
+            let has_key = |view: &Arc<View>| {
+                let mut owners = view.token_keys.values().filter_map(|key| view.nodes.get(&key.owner));
+                owners.any(|record| *record.name == *self.plan.nodes[older])
+            };
+            serving.may_overlook_older |= !views().all(has_key);
+        }
+        serving.excludes_older |=
+            serving.may_overlook_older && views().any(|view| view.outdated_peers().next().is_some());
+    }
+
+    fn record_faults(&self, history: &mut History, node: usize) {
+        let (faults, wall_ms) = (self.conditions.faults(node), self.walls_ms[node]);
+        let calendar_ms = self.conditions.calendar_ms(self.at_ms);
+        history.may_doubt_clock |= faults.clock_fault.is_some();
+        history.was_far_ahead |= wall_ms > calendar_ms + DAY_MS;
+        let (low_ms, high_ms) = history.wall_range_ms.unwrap_or((wall_ms, wall_ms));
+        history.wall_range_ms = Some((low_ms.min(wall_ms), high_ms.max(wall_ms)));
+        if self.conditions.changed_ms() == self.at_ms {
+            history.overdue_since_ms = None;
+        }
+        if history.faults.process != faults.process {
+            let served_ms = history.served_ms.filter(|_| !history.may_doubt_clock && self.plan.is_current(node));
+            history.is_absent |= served_ms.is_some() && calendar_ms - history.ran_ms > MAX_ABSENCE_MS + HOUR_MS;
+            history.is_restarting_alone = history.ready_since_ms.is_some()
+                && served_ms.is_some_and(|served_ms| wall_ms < served_ms + SHORT_STOP_MS);
+            history.missed = self.changes_of_peers(node).unwrap_or_default();
+        } else if self.conditions.changed_ms() == self.at_ms {
+            history.missed.retain(|_| history.clock_set_ms == self.at_ms && self.changes_of_peers(node).is_some());
+        }
+        if (history.faults.process, history.faults.clock_fault) != (faults.process, faults.clock_fault) {
+            (history.clock_set_ms, history.is_clock_confirmed, history.ready_since_ms) = (self.at_ms, false, None);
+        }
+        history.is_absent &= !history.may_doubt_clock;
+        (history.faults, history.ran_ms) = (faults.clone(), calendar_ms);
+    }
+
+    /// The changes of each running peer, if no fault other than a slow link keeps the node from receiving them.
+    fn changes_of_peers(&self, node: usize) -> Option<Vec<VersionVector>> {
+        let is_plain = self.plan.weather == Default::default()
+            && self.plan.start == Start::Acquainted
+            && self.plan.newcomers.is_empty()
+            && !self.conditions.has_clock_fault_since(0);
+        let changes = |peer: usize| {
+            // A peer rejects frames that seem to be from before its start.
+            let is_settled = self.at_ms > self.conditions.started_ms(peer) + self.drift_ms() / 2;
+            let is_source =
+                self.is_ready(peer) && self.conditions.reaches(node, peer) && self.clocks_agree(node, peer);
+            let view = self.views[peer].as_ref().filter(|_| is_plain && is_settled && is_source)?;
+            Some(view.cells.vector().clone())
+        };
+        self.contacts(node).map(changes).collect()
+    }
+
+    /// Ends the waits that a peer may have ended, and forgets the faults from which the node has recovered.
+    fn record_contacts(&self, serving: &mut ServingCheck, node: usize) {
+        let contacts: Vec<usize> = self.contacts(node).collect();
+        let may_be_current = contacts.iter().any(|peer| !serving.nodes[*peer].is_absent);
+        let agreeing = self.reached(serving, node).filter(|peer| self.clocks_agree(node, *peer)).count();
+        let history = &mut serving.nodes[node];
+        history.met.retain(|_| history.is_absent);
+        history.met.extend(&contacts);
+        history.is_absent &= !may_be_current && !self.is_majority(node, history.met.len() + 1);
+        history.is_restarting_alone &= contacts.is_empty() && !self.is_ready(node) && !history.may_doubt_clock;
+        history.unanswered.iter_mut().for_each(|peers| peers.retain(|peer| !contacts.contains(peer)));
+        let is_serving = self.is_ready(node) && self.conditions.reaches(node, node);
+        history.ready_since_ms = is_serving.then(|| history.ready_since_ms.unwrap_or(self.at_ms));
+        if history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + NOTICE_MS) {
+            let is_calm = self.at_ms > self.conditions.changed_ms() + self.plan.gossip.heartbeat_ms() + NOTICE_MS;
+            history.is_clock_confirmed |=
+                is_calm && !self.conditions.is_lossy() && self.is_majority(node, agreeing + 1);
+            (history.may_be_unconfirmed, history.unanswered) = (false, None);
+            if history.faults.clock_fault.is_none() {
+                (history.may_doubt_clock, history.was_far_ahead) = (false, false);
+                let wall_ms = self.walls_ms[node];
+                (history.served_ms, history.wall_range_ms) = (Some(wall_ms), Some((wall_ms, wall_ms)));
+            }
+        }
+    }
+
+    fn compare(&self, serving: &mut ServingCheck, node: usize) -> Result<()> {
+        let Some(view) = &self.views[node] else { return Ok(()) };
+        let verdict = self.verdict(serving, node, view);
+        let history = &mut serving.nodes[node];
+        let since_ms = history.overdue_since_ms.take().unwrap_or(self.at_ms);
+        match verdict {
+            Verdict::MustNotValidate(cause) if view.may(Activity::Validate) => {
+                bail!("validates credentials although {cause}")
+            }
+            Verdict::MustServe { within_ms } if !view.readiness.is_ready() => {
+                history.overdue_since_ms = Some(since_ms);
+                let reasons: Vec<_> = view.readiness.reasons.iter().map(|(name, _)| *name).collect();
+                let reasons = reasons.join(", ");
+                ensure!(
+                    self.at_ms <= since_ms + within_ms,
+                    "must serve within {within_ms} ms, but is not ready ({reasons})"
+                );
+            }
+            _ => {}
+        }
+        let wall = Wall(self.walls_ms[node]);
+        let in_future = wall.after(Duration::from_millis(3 * self.drift_ms()));
+        let has_noticed = history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + NOTICE_MS);
+        ensure!(
+            !has_noticed || !view.has_expired(in_future, wall),
+            "is ready, but regards new credentials as expired"
+        );
+        Ok(())
+    }
+
+    fn verdict(&self, serving: &ServingCheck, node: usize, view: &View) -> Verdict {
+        let history = &serving.nodes[node];
+        if serving.has_rejections || serving.excludes_older || history.faults.is_paused {
+            return Verdict::Either;
+        }
+        if let Some(cause) = self.missing_changes(serving, node, view) {
+            return Verdict::MustNotValidate(cause);
+        }
+        let is_member = !history.may_be_removed && !self.plan.is_newcomer(node);
+        let is_hindered = self.conditions.is_lossy() && self.contacts(node).next().is_some();
+        if !is_member || is_hindered || self.conditions.has_disk_fault(node) || self.may_wait(serving, node, view) {
+            return Verdict::Either;
+        }
+        let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
+        let within_ms =
+            if history.is_restarting_alone { 2 * timeout_ms + NOTICE_MS } else { self.plan.recovery_ms() };
+        let sizes =
+            self.contacts(node).filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
+        Verdict::MustServe { within_ms: within_ms + self.plan.transfer_ms(sizes.max().unwrap_or(0)) }
+    }
+
+    /// Why the node certainly knows that it is missing changes, if it does.
+    fn missing_changes(&self, serving: &ServingCheck, node: usize, view: &View) -> Option<&'static str> {
+        let (history, stable_ms) = (&serving.nodes[node], self.at_ms - self.conditions.changed_ms());
+        let is_opposed = |peer: &usize| self.walls_ms[node].abs_diff(self.walls_ms[*peer]) > 2 * self.drift_ms();
+        let is_outvoted = || {
+            let voters: Vec<usize> = self.reached(serving, node).filter(is_opposed).collect();
+            let is_unanimous = voters.iter().all(|peer| self.clocks_agree(voters[0], *peer) && self.is_ready(*peer));
+            is_unanimous && self.is_majority(node, voters.len())
+        };
+        // With a smaller fanout, a node chooses peers at random, so no time limit applies to a vote.
+        let asks_all = self.plan.gossip.config().fanout >= view.pinned.len();
+        let has_voted = asks_all && stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
+        let is_behind = !history.missed.is_empty()
+            && !history.missed.iter().any(|changes| view.cells.vector().covers(changes))
+            && serving.nodes.iter().enumerate().all(|(other, it)| !it.may_be_removed && self.plan.is_current(other));
+        let awaits_member = history.unanswered.iter().flatten().any(|peer| !serving.nodes[*peer].may_be_removed);
+        let causes = [
+            (view.roster.is_removed(view.identity.node), "it has left or was expelled"),
+            (history.faults.has_failed_disk && !view.pinned.is_empty() && stable_ms > 0, "its disk has failed"),
+            (history.is_absent, "it was off for more than seven days, and too few members have returned"),
+            (awaits_member, "it was restored on a new machine, and a member has not responded"),
+            (is_behind, "it has not received the changes that its reachable peers had when it started"),
+            (has_voted && is_outvoted(), "a majority of the members agree on another time"),
+        ];
+        causes.into_iter().find(|(applies, _)| *applies).map(|(_, cause)| cause)
+    }
+
+    /// Whether the manual lets the node wait for its clock to settle, for peers that it cannot reach, or for an operator.
+    fn may_wait(&self, serving: &ServingCheck, node: usize, view: &View) -> bool {
+        let history = &serving.nodes[node];
+        let is_intact = |peer: &usize| !serving.nodes[*peer].may_be_unconfirmed && !serving.was_far_ahead(*peer);
+        let agreeing = self.reached(serving, node).filter(|peer| self.clocks_agree(node, *peer));
+        let agreeing: Vec<usize> = agreeing.filter(is_intact).collect();
+        let has_source = agreeing.iter().any(|peer| self.is_ready(*peer));
+        let has_majority = !agreeing.is_empty() && self.is_majority(node, agreeing.len() + 1);
+        let opposing = self.contacts(node).filter(|peer| !self.clocks_agree(node, *peer)).count();
+        let may_be_outvoted = opposing > 0 && (!history.is_clock_confirmed || self.is_majority(node, opposing));
+        let is_far_behind = history.wall_range_ms.is_some_and(|(_, high_ms)| high_ms > self.walls_ms[node] + DAY_MS);
+        let is_settling = history.may_doubt_clock && self.at_ms < history.clock_set_ms + CLOCK_SETTLING_MS;
+        // A clock that is more than a day slow looks the same to a node as one that was corrected by more than a day.
+        let can_repair = history.faults.clock_fault.is_none() && has_majority && has_source;
+        (!has_majority && (may_be_outvoted || is_settling))
+            || (is_far_behind && !can_repair)
+            || (history.may_be_unconfirmed && !has_source)
+            || (history.unanswered.is_some() && agreeing.len() < view.pinned.len())
+            || (serving.may_be_absent(node) && !view.pinned.is_empty() && !has_source && !has_majority)
+    }
+}

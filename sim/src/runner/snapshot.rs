@@ -1,0 +1,149 @@
+//! Checks an expectation against a node's published view, identically in all simulated modes. The product's own
+//! functions validate tokens and sessions. It has no side effects.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::crypto::Crypto;
+use symbolon_core::login::OpenSession;
+use symbolon_core::oauth::{self, SignatureCache};
+use symbolon_core::request::try_from_view;
+use symbolon_core::state::{Client, CollectionInfo, Profile, Scope, View};
+use symbolon_core::time::{Now, Wall};
+
+use super::Run;
+use crate::checks::MintedToken;
+use crate::client::api::Session;
+use crate::model::{LogicalClient, LogicalState};
+use crate::plan::action::StepAction;
+use crate::plan::{Expect, Presence, SessionLiveness, TokenActivity};
+
+/// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
+pub struct ViewSnapshot<'a> {
+    pub view: &'a View,
+    pub crypto: &'a Crypto,
+    pub now: Now,
+}
+
+impl ViewSnapshot<'_> {
+    /// Replaces the wall clock reading, to find out whether the same view would accept a token at another time.
+    pub fn at(self, wall: Wall) -> Self {
+        ViewSnapshot { now: Now { wall, ..self.now }, ..self }
+    }
+
+    /// Whether the node meets all parts of an expectation.
+    ///
+    /// # Errors
+    /// The error describes the first part of the expectation that the node does not meet.
+    pub fn satisfies(&self, expect: &Expect, run: &Run) -> Result<(), String> {
+        match (expect.ready, self.view.readiness.is_ready()) {
+            (Some(true), false) => return Err(format!("not ready: {:?}", self.view.readiness.reasons)),
+            (Some(false), true) => return Err("ready".into()),
+            _ => {}
+        }
+        if let Some(expected) = &expect.client {
+            let client = run.names.client(&expected.id).and_then(|client| self.view.get::<Client>(&client.id));
+            presence(client.is_some(), expected.is)?;
+            let name = client.map(|client| client.name.clone());
+            if expected.name.is_some() && expected.name != name {
+                return Err(format!("its name is {name:?}"));
+            }
+        }
+        if let Some(expected) = &expect.scope {
+            presence(self.view.get::<Scope>(&expected.id).is_some(), expected.is)?;
+        }
+        if let Some(expected) = &expect.token {
+            let active = self.accepts(run.token(&expected.id).ok_or("the token was never issued")?);
+            if active != (expected.is == TokenActivity::Active) {
+                return Err(format!("active: {active}"));
+            }
+        }
+        if let Some(expected) = &expect.session {
+            let alive =
+                self.accepts_session(run.names.sessions.get(&expected.id).ok_or("the session was never started")?);
+            if alive != (expected.is == SessionLiveness::Alive) {
+                return Err(if alive { "still valid".into() } else { "not valid".into() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the node accepts a token.
+    pub fn accepts(&self, token: &MintedToken) -> bool {
+        oauth::verify(self.view, &token.token, self.now.wall, &SignatureCache::default()).is_ok()
+    }
+
+    /// Whether the node accepts the cookie of a session.
+    pub fn accepts_session(&self, session: &Session) -> bool {
+        let question = OpenSession { cookie: session.secret() };
+        try_from_view(&question, self.view, self.now, self.crypto).is_some_and(|session| session.is_ok())
+    }
+}
+
+fn presence(found: bool, expected: Presence) -> Result<(), String> {
+    match (found, expected) {
+        (true, Presence::Visible) | (false, Presence::Gone) => Ok(()),
+        (true, Presence::Gone) => Err("still present".into()),
+        (false, Presence::Visible) => Err("not found".into()),
+    }
+}
+
+fn users(view: &View) -> BTreeMap<String, String> {
+    let is = |name: &str| {
+        let user = view.user(name)?;
+        let status = if user.is_disabled { "disabled" } else { "enabled" };
+        let groups: Vec<&str> = view.groups_of(name).collect();
+        Some((name.to_owned(), format!("{status} {}", groups.join(","))))
+    };
+    view.all::<Profile>("").filter_map(|(name, _)| is(name)).collect()
+}
+
+fn crud_values(view: &View) -> BTreeMap<String, String> {
+    let mut members = BTreeMap::new();
+    for (kind, plain) in CollectionInfo::plain() {
+        for id in view.ids(kind.collection, "") {
+            let fields = view.value(kind.collection, id).map(plain.render);
+            members.insert(format!("{}/{id}", kind.name), fields.unwrap_or_default().to_string());
+        }
+    }
+    members
+}
+
+impl LogicalState {
+    /// Describes the state of a node: all users and plain collections, and those clients, tokens and sessions that the
+    /// plan names.
+    pub fn of(stand: &ViewSnapshot<'_>, run: &Run) -> LogicalState {
+        let mut state = LogicalState::default();
+        for step in run.plan.steps() {
+            match &step.verb {
+                StepAction::CreateClient(create) => {
+                    let client =
+                        run.names.client(&create.client).and_then(|client| stand.view.get::<Client>(&client.id));
+                    let client = client.map(|client| LogicalClient {
+                        name: client.name.clone(),
+                        auth: client.auth_method,
+                        scopes: client.scopes.iter().map(ToString::to_string).collect(),
+                    });
+                    state.clients.insert(create.client.clone(), client);
+                }
+                StepAction::Token(token) => {
+                    let valid = run.token(&token.token).map(|token| stand.accepts(token));
+                    state.tokens.insert(token.token.clone(), valid);
+                }
+                StepAction::Login(login) => {
+                    if let Some(name) = &login.name {
+                        let alive = run.names.sessions.get(name).map(|session| stand.accepts_session(session));
+                        state.sessions.insert(name.clone(), alive);
+                    }
+                }
+                _ => {}
+            }
+        }
+        state.users = users(stand.view);
+        state.plain = crud_values(stand.view);
+        state
+    }
+}
+
+// Released names.
+#[doc(hidden)]
+pub use self::ViewSnapshot as Stand;

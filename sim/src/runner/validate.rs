@@ -1,0 +1,175 @@
+//! Validates what deserialization cannot: a plan may refer only to nodes that exist, and to objects that an earlier
+//! step created.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use super::actions::NameRef;
+use crate::plan::action::StepAction;
+use crate::plan::read::{self, PlanError, line_of_key};
+use crate::plan::{Act, Expect, LinkSetting, Plan, PlanItem, Span, Step};
+
+struct KnownNames<'p> {
+    plan: &'p Plan,
+    /// The latest `at` time of the steps so far.
+    at: Span,
+    /// The kind and name of each object that the steps so far have created.
+    objects: BTreeSet<(&'static str, Cow<'p, str>)>,
+}
+
+/// Checks the head of the plan, then its acts in order.
+pub(super) fn check(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
+    let error = |line: usize, problem: String| PlanError { file: file.into(), line, problem };
+    check_settings(plan).map_err(|(key, problem)| error(line_of_key(text, &key), problem))?;
+    let mut names = KnownNames { plan, at: Span::default(), objects: BTreeSet::new() };
+    plan.acts.iter().try_for_each(|act| names.act(act).map_err(|problem| error(act.line, problem)))
+}
+
+/// Checks everything but the acts. An error has the dotted path of the key, and the problem.
+fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
+    let mut names = BTreeSet::new();
+    for name in &plan.nodes {
+        let plain = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+        if !plain || name == "all" || !names.insert(name) {
+            let rule = "names must be unique, contain only letters, digits and `-`, and not be `all`";
+            return Err(("nodes".into(), format!("invalid node name `{name}`: {rule}")));
+        }
+    }
+    if plan.patterns && !plan.forgiving {
+        let problem = "`patterns = true` requires `lenient = true`, because a pattern may match nothing";
+        return Err(("patterns".to_owned(), problem.into()));
+    }
+    if plan.real_cryptography && plan.has_errands() {
+        let problem = "`operation` steps require simulated cryptography; remove `real-cryptography`";
+        return Err(("real-cryptography".to_owned(), problem.into()));
+    }
+    let lists = [
+        ("heals", &plan.heals),
+        ("absent", &plan.absent),
+        ("uninvited", &plan.uninvited),
+        ("newcomers", &plan.newcomers),
+        ("older", &plan.older),
+        ("previous-release", &plan.previous_release),
+    ];
+    for (key, names) in lists {
+        names.iter().try_for_each(|name| require_node(plan, name)).map_err(|problem| (key.to_owned(), problem))?;
+    }
+    for name in plan.clocks.keys() {
+        require_node(plan, name).map_err(|problem| (format!("clocks.{name}"), problem))?;
+    }
+    plan.weather.problem().map_or(Ok(()), Err)
+}
+
+fn require_node(plan: &Plan, name: &str) -> Result<(), String> {
+    let known = || format!("unknown node `{name}`; the nodes are {}", plan.nodes.join(", "));
+    plan.place(name).map(drop).ok_or_else(known)
+}
+
+impl<'p> KnownNames<'p> {
+    fn act(&mut self, act: &'p Act) -> Result<(), String> {
+        let on = match &act.what {
+            PlanItem::Step(step) => &step.on,
+            PlanItem::Expect(expect) => &expect.on,
+        };
+        let nodes =
+            on.resolve(&self.plan.nodes).or_else(|name| require_node(self.plan, &name).map(|()| Vec::new()))?;
+        if nodes.is_empty() {
+            return Err("`on` must name at least one node".into());
+        }
+        match &act.what {
+            PlanItem::Step(step) => self.step(step),
+            PlanItem::Expect(expect) => self.expect(expect),
+        }
+    }
+
+    fn step(&mut self, step: &'p Step) -> Result<(), String> {
+        if let Some(at) = step.at {
+            if at < self.at {
+                return Err(format!(
+                    "steps must be in time order: this step is at {at}, but an earlier step is at {}",
+                    self.at
+                ));
+            }
+            self.at = at;
+        }
+        if step.refused && (step.at.is_some() || !step.verb.can_be_refused()) {
+            return Err("`refused` is only valid for requests to a node, and not together with `at`, because \
+                 the run does not wait for the response to such a step"
+                .into());
+        }
+        self.link(step)?;
+        step.verb.describe().problem(self.plan, &step.on).map_or(Ok(()), Err)?;
+        step.verb.describe().action().names.into_iter().try_for_each(|name| match name {
+            NameRef::Node(name) => require_node(self.plan, name),
+            NameRef::Port if self.plan.link == LinkSetting::None => {
+                Err(format!("`{}` requires the replica link; add link = \"required\"", step.verb.key()))
+            }
+            NameRef::Port => Ok(()),
+            NameRef::Needs(kind, name) => self.require_object(kind, name),
+            NameRef::Makes(kind, name) => {
+                if !self.objects.insert((kind, name.clone())) && kind == "client" && !self.plan.forgiving {
+                    return Err(format!("an earlier step already creates the client `{name}`; use a different name"));
+                }
+                Ok(())
+            }
+        })
+    }
+
+    /// Rejects a fault on the link from a node to itself, which would have no effect. Generated plans are lenient, and
+    /// may have one if they have a single node.
+    fn link(&self, step: &Step) -> Result<(), String> {
+        let is_link_fault = matches!(
+            step.verb,
+            StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Relay(_) | StepAction::Intrude(_)
+        );
+        let Some(to) = step.verb.nodes().pop().filter(|_| is_link_fault && !self.plan.forgiving) else {
+            return Ok(());
+        };
+        let senders = step.on.resolve(&self.plan.nodes).unwrap_or_default();
+        match senders.iter().all(|sender| self.plan.nodes[*sender] == to) {
+            true => Err(format!(
+                "`{}` names the link from {to} to itself: `on` is the sender, and `{0}` is the receiver. \
+                 To isolate {to}, use `partition`",
+                step.verb.key()
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// Requires that an earlier step created the object. A lenient plan is exempt, because it skips steps whose
+    /// target is missing.
+    fn require_object(&self, kind: &'static str, name: &'p str) -> Result<(), String> {
+        match self.plan.forgiving || self.objects.contains(&(kind, name.into())) {
+            true => Ok(()),
+            false => Err(format!("no earlier step creates the {kind} `{name}`")),
+        }
+    }
+
+    fn expect(&self, expect: &'p Expect) -> Result<(), String> {
+        if expect.converged == Some(false) {
+            return Err("`converged` must be true; `false` is not supported".into());
+        }
+        if expect.title().is_empty() {
+            return Err("the expectation is empty; add client, scope, token, session, ready or converged".into());
+        }
+        let client = expect.client.as_ref().map(|client| ("client", &client.id));
+        let token = expect.token.as_ref().map(|token| ("token", &token.id));
+        let by = expect.token.as_ref().and_then(|token| Some(("client", token.by.as_ref()?)));
+        let session = expect.session.as_ref().map(|session| ("session", &session.id));
+        let named = [client, token, by, session].into_iter().flatten();
+        named.into_iter().try_for_each(|(kind, name)| self.require_object(kind, name))
+    }
+}
+
+impl Plan {
+    /// Reads and checks a plan. `file` is used only in error messages.
+    ///
+    /// # Errors
+    /// The file, the line, what is wrong there and what would be right.
+    pub fn parse(file: &str, text: &str) -> Result<Plan, PlanError> {
+        let text = symbolon_engine::text::normalize(text);
+        let plan = read::read(file, &text)?;
+        check(file, &text, &plan)?;
+        Ok(plan)
+    }
+}

@@ -1,0 +1,195 @@
+//! Finds the acts on which a failed expectation or step depends, so that shrinking keeps them. An expectation that a
+//! token is inactive also fails in a plan that never revokes the token, but for another reason. Nothing here runs a
+//! plan.
+
+use std::collections::BTreeSet;
+
+use symbolon_engine::Failure;
+
+use crate::plan::action::{StepAction, Wait};
+use crate::plan::names::NodeSelector;
+use crate::plan::{Act, Expect, FaultProfile, Plan, PlanItem, SessionLiveness, Span, Step, TokenActivity};
+use crate::runner::actions::NameRef;
+
+/// The kinds of objects that the title of a step can name.
+const KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"];
+/// The time that the more lenient control adds to the deadline of the failed expectation.
+const EXTRA_MS: u64 = 10_000;
+/// A wait of this length is cheap to simulate only while all nodes are down.
+const LONG_WAIT_MS: u64 = 300_000;
+
+/// Objects of a plan, each as its kind and name: `token t1`.
+type Objects = BTreeSet<String>;
+
+/// The index of the act that failed, if the failure is that of an act which was read from a file.
+fn failed_act(plan: &Plan, failure: &Failure) -> Option<usize> {
+    let line: usize = failure.what.strip_prefix("line ")?.split_once(':')?.0.parse().ok()?;
+    plan.acts.iter().rposition(|act| {
+        let check = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expectation" };
+        act.line == line && check == failure.check
+    })
+}
+
+/// Whether `smaller` still has everything on which the failure of `original` depends.
+pub(super) fn are_kept(smaller: &Plan, original: &Plan, failure: &Failure) -> bool {
+    let Some(index) = failed_act(original, failure) else { return true };
+    let (earlier, failed) = (&original.acts[..index], &original.acts[index]);
+    let is_kept = |act: &Act| smaller.acts.iter().any(|kept| kept.line == act.line);
+    let is_unrepaired = |(at, repair): (usize, &Act)| {
+        !is_kept(repair) && earlier[..at].iter().any(|fault| is_kept(fault) && repairs(original, repair, fault))
+    };
+    let may_expire = matches!(&failed.what, PlanItem::Expect(expect) if expect.token.is_some());
+    // A lenient plan would keep a required step but skip it.
+    smaller.forgiving == original.forgiving
+        && (!may_expire || smaller.tokens == original.tokens)
+        && is_kept(failed)
+        && required(original, earlier, failed).into_iter().all(is_kept)
+        && !earlier.iter().enumerate().any(is_unrepaired)
+}
+
+/// The total length of the long waits during which some node runs. Without the step that kills all nodes before a wait
+/// of several days, a run would simulate each of their heartbeats.
+pub(super) fn long_uptime_ms(plan: &Plan) -> u64 {
+    let kills_all = |step: &Step| matches!(step.verb, StepAction::Kill(_)) && step.on == NodeSelector::default();
+    let previous = std::iter::once(None).chain(plan.steps().map(Some));
+    let waits = previous.zip(plan.steps()).filter_map(|(previous, step)| match &step.verb {
+        StepAction::Wait(wait) if !previous.is_some_and(kills_all) => Some(wait.span.ms()),
+        _ => None,
+    });
+    waits.filter(|span_ms| *span_ms >= LONG_WAIT_MS).sum()
+}
+
+/// The earlier acts that decide the outcome of the failed one: the steps that create or change its objects, and the
+/// waiting time after the last of them.
+fn required<'a>(plan: &Plan, earlier: &'a [Act], failed: &Act) -> Vec<&'a Act> {
+    let mut objects = match &failed.what {
+        PlanItem::Step(step) => named_by(&step.verb),
+        PlanItem::Expect(expect) => expected(expect),
+    };
+    // A token depends on its client, and a session on its user.
+    for step in earlier.iter().rev().filter_map(step_of) {
+        if !made_by(&step.verb).is_disjoint(&objects) {
+            objects.extend(named_by(&step.verb));
+        }
+    }
+    let decides = |act: &Act| {
+        step_of(act).is_some_and(|step| {
+            changes(step, &objects) || matches!(&failed.what, PlanItem::Expect(expect) if causes(plan, step, expect))
+        })
+    };
+    let Some(last) = earlier.iter().rposition(decides) else { return Vec::new() };
+    let waits = earlier[last..].iter().filter(|act| match &act.what {
+        PlanItem::Step(step) => matches!(step.verb, StepAction::Wait(_)),
+        PlanItem::Expect(expect) => expect.within.is_some(),
+    });
+    earlier.iter().filter(|act| decides(act)).chain(waits).collect()
+}
+
+/// Whether a step creates or changes one of these objects. A step that uses one only to create something else, such as
+/// another token of the same client, does not.
+fn changes(step: &Step, objects: &Objects) -> bool {
+    let made = made_by(&step.verb);
+    let targets = if made.is_empty() { named_by(&step.verb) } else { made };
+    !step.refused
+        && !matches!(step.verb, StepAction::Introspect(_) | StepAction::OpenLink(_))
+        && !targets.is_disjoint(objects)
+}
+
+/// Whether a step can bring about what is expected without naming any of its objects.
+fn causes(plan: &Plan, step: &Step, expect: &Expect) -> bool {
+    let ends = expect.token.as_ref().is_some_and(|token| token.is == TokenActivity::Inactive)
+        || expect.session.as_ref().is_some_and(|session| session.is == SessionLiveness::Dead);
+    let ends_all =
+        matches!(step.verb, StepAction::EndEverything(_) | StepAction::WithdrawKey(_) | StepAction::Expel(_));
+    let disables =
+        matches!(step.verb, StepAction::Expel(_)) || step.verb.is_fault() && overlap(plan, &step.on, &expect.on);
+    ends && ends_all || expect.ready == Some(false) && disables
+}
+
+/// Whether one act ends the fault that another one began.
+fn repairs(plan: &Plan, repair: &Act, fault: &Act) -> bool {
+    let (Some(repair), Some(fault)) = (step_of(repair), step_of(fault)) else { return false };
+    match (&repair.verb, &fault.verb) {
+        (StepAction::Heal(_), StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_)) => true,
+        (StepAction::Restart(_), StepAction::Kill(_) | StepAction::Stop(_))
+        | (StepAction::Resume(_), StepAction::Pause(_)) => overlap(plan, &repair.on, &fault.on),
+        _ => false,
+    }
+}
+
+fn overlap(plan: &Plan, one: &NodeSelector, other: &NodeSelector) -> bool {
+    let [one, other] = [one, other].map(|on| on.resolve(&plan.nodes).unwrap_or_default());
+    one.iter().any(|node| other.contains(node))
+}
+
+fn step_of(act: &Act) -> Option<&Step> {
+    match &act.what {
+        PlanItem::Step(step) => Some(step),
+        PlanItem::Expect(_) => None,
+    }
+}
+
+fn expected(expect: &Expect) -> Objects {
+    let objects = [
+        expect.client.as_ref().map(|client| ("client", &client.id)),
+        expect.scope.as_ref().map(|scope| ("scope", &scope.id)),
+        expect.token.as_ref().map(|token| ("token", &token.id)),
+        expect.session.as_ref().map(|session| ("session", &session.id)),
+    ];
+    objects.into_iter().flatten().map(|(kind, name)| format!("{kind} {name}")).collect()
+}
+
+fn made_by(verb: &StepAction) -> Objects {
+    let made = |name| if let NameRef::Makes(kind, name) = name { Some(format!("{kind} {name}")) } else { None };
+    verb.describe().action().names.into_iter().filter_map(made).collect()
+}
+
+/// The objects that a step creates, needs or mentions. Users and scopes appear only in its title.
+fn named_by(verb: &StepAction) -> Objects {
+    let action = verb.describe().action();
+    let title = action.title.replace("scopes/", "scope ");
+    let words: Vec<&str> = title.split([' ', ':', ',']).collect();
+    let mentioned = words.windows(2).filter(|pair| KINDS.contains(&pair[0])).map(|pair| pair.join(" "));
+    let declared = action.names.iter().filter_map(|name| match name {
+        NameRef::Needs(kind, name) => Some(format!("{kind} {name}")),
+        NameRef::Makes(kind, name) => Some(format!("{kind} {name}")),
+        _ => None,
+    });
+    mentioned.chain(declared).chain(action.subject.clone()).collect()
+}
+
+/// Two variants of the plan without faults, which end at the failed act: one with the same deadline, and one with a
+/// later deadline. Empty if the failure is not that of an act.
+pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
+    let Some(index) = failed_act(plan, failure) else { return Vec::new() };
+    // Acts before the first fault stay as they are. Replacing their deadlines by waits would hide a race.
+    let is_fault = |act: &Act| step_of(act).is_some_and(|step| step.verb.is_fault());
+    let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
+    let mut acts: Vec<Act> = before.iter().cloned().chain(after.iter().filter_map(without_faults)).collect();
+    acts.push(plan.acts[index].clone());
+    let (weather, until) = (FaultProfile::default(), Span::default());
+    let mut calm = Plan { acts, weather, until, heals: Vec::new(), ..plan.clone() };
+    calm.clocks.clear();
+    let mut later = calm.clone();
+    match later.acts.last_mut().map(|act| &mut act.what) {
+        Some(PlanItem::Expect(expect)) => {
+            expect.within = Some(Span::of_ms(expect.within.map_or(0, Span::ms) + EXTRA_MS))
+        }
+        _ => later.acts.insert(later.acts.len() - 1, wait(Span::of_ms(EXTRA_MS))),
+    }
+    vec![calm, later]
+}
+
+/// An act as it appears in a plan without faults. Expectations and refusals may depend on a fault, so only the time
+/// that they may take remains.
+fn without_faults(act: &Act) -> Option<Act> {
+    match &act.what {
+        PlanItem::Step(step) => (!step.verb.is_fault() && !step.refused).then(|| act.clone()),
+        PlanItem::Expect(expect) => expect.within.map(wait),
+    }
+}
+
+fn wait(span: Span) -> Act {
+    let step = Step { at: None, on: NodeSelector::default(), refused: false, verb: Wait { span }.into() };
+    Act { line: 0, scene: None, what: PlanItem::Step(step) }
+}

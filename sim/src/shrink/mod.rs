@@ -1,0 +1,156 @@
+//! Implements the engine's plan trait, including the simplifications that shrinking tries.
+
+mod dependencies;
+mod summary;
+
+use std::ops::Range;
+
+use symbolon_engine::{Failure, RunMode};
+
+use crate::modes::{core_mode, turmoil_mode};
+use crate::plan::action::StepAction;
+use crate::plan::names::NodeSelector;
+use crate::plan::patterns::{Origin, is_pattern, unmatched};
+use crate::plan::{FaultProfile, GossipSettings, Plan, PlanItem, Span, TokenSettings};
+
+impl symbolon_engine::Plan for Plan {
+    fn read(file: &str, text: &str) -> Result<Plan, String> {
+        Plan::parse(file, text).map_err(|error| error.to_string())
+    }
+
+    fn text(&self) -> String {
+        self.to_toml()
+    }
+
+    fn story(&self) -> &str {
+        &self.story
+    }
+
+    fn size(&self) -> String {
+        summary::size(self)
+    }
+
+    fn weather(&self) -> Vec<String> {
+        summary::conditions(self)
+    }
+
+    fn nodes(&self) -> &[String] {
+        &self.nodes
+    }
+
+    fn acts(&self) -> usize {
+        self.acts.len()
+    }
+
+    fn delete(&mut self, acts: Range<usize>) {
+        self.acts.drain(acts);
+    }
+
+    fn end_at(&mut self, at_ms: u64) {
+        self.acts.retain(|act| match &act.what {
+            PlanItem::Step(step) => step.at.is_none_or(|at| at.ms() <= at_ms),
+            PlanItem::Expect(_) => true,
+        });
+    }
+
+    /// Also resolves patterns. Otherwise a step whose target is deleted would choose another one instead of being
+    /// skipped.
+    fn forgive(&mut self) {
+        self.resolve_patterns();
+        self.forgiving = true;
+    }
+
+    fn simplifications() -> &'static [fn(&mut Plan)] {
+        &[
+            |plan| plan.weather = FaultProfile::default(),
+            |plan| plan.weather.slow = Default::default(),
+            |plan| plan.weather.lost_requests = 0,
+            |plan| plan.weather.lost_replies = 0,
+            |plan| plan.weather.silent = 0,
+            |plan| plan.weather.twice = 0,
+            |plan| plan.weather.corrupt = 0,
+            |plan| plan.weather.truncated = 0,
+            |plan| plan.weather.bandwidth = 0,
+            |plan| plan.weather.commit = FaultProfile::default().commit,
+            |plan| plan.clocks.clear(),
+            |plan| plan.heals.clear(),
+            |plan| plan.uninvited.clear(),
+            |plan| plan.older.clear(),
+            |plan| plan.previous_release.clear(),
+            |plan| plan.gossip = GossipSettings::default(),
+            |plan| plan.tokens = TokenSettings::default(),
+            |plan| {
+                let last = plan.steps().filter_map(|step| step.at).max().unwrap_or_default();
+                plan.until = Span::of_ms(last.ms() + 1);
+            },
+        ]
+    }
+
+    fn leave(&mut self, node: usize) {
+        let name = self.nodes.remove(node);
+        self.clocks.remove(&name);
+        self.newcomers.retain(|other| *other != name);
+        for names in
+            [&mut self.heals, &mut self.absent, &mut self.uninvited, &mut self.older, &mut self.previous_release]
+        {
+            names.retain(|other| *other != name);
+        }
+        for act in &mut self.acts {
+            if let PlanItem::Step(step) = &mut act.what
+                && let StepAction::Partition(partition) = &mut step.verb
+            {
+                partition.groups.iter_mut().for_each(|group| group.retain(|other| *other != name));
+                partition.groups.retain(|group| !group.is_empty());
+            }
+            if let PlanItem::Expect(expect) = &mut act.what
+                && let NodeSelector::Many(names) = &mut expect.on
+                && names.len() > 1
+            {
+                names.retain(|other| *other != name);
+            }
+        }
+        self.acts.retain(|act| match &act.what {
+            PlanItem::Step(step) => {
+                let is_empty = matches!(&step.verb, StepAction::Partition(partition) if partition.groups.is_empty());
+                !is_empty && !step.on.names(&name) && !step.verb.nodes().contains(&name.as_str())
+            }
+            PlanItem::Expect(expect) => !expect.on.names(&name),
+        });
+    }
+
+    fn reseed(&mut self, seed: u64) {
+        self.seed = seed;
+    }
+
+    fn keeps_dependencies(&self, original: &Plan, failure: &Failure) -> bool {
+        dependencies::are_kept(self, original, failure)
+            && dependencies::long_uptime_ms(self) <= dependencies::long_uptime_ms(original)
+    }
+
+    fn controls(&self, failure: &Failure) -> Vec<Plan> {
+        dependencies::controls(self, failure)
+    }
+}
+
+impl Plan {
+    /// Runs the plan in the simulation of its origin, and replaces every pattern with the name that the run chose.
+    pub fn resolve_patterns(&mut self) {
+        if !self.patterns {
+            return;
+        }
+        let Origin { is_turmoil, planted } = self.origin;
+        let verdict = match is_turmoil {
+            true => turmoil_mode::play(self, planted, RunMode::Plain).verdict,
+            false => core_mode::play(self, planted, RunMode::Plain).0,
+        };
+        self.acts.clone_from(&verdict.plan.acts);
+        self.patterns = false;
+        // A run that fails early leaves its later steps unresolved.
+        for act in &mut self.acts {
+            let PlanItem::Step(step) = &mut act.what else { continue };
+            for (_, name) in step.verb.targets_mut().into_iter().filter(|(_, name)| is_pattern(name)) {
+                *name = unmatched(name);
+            }
+        }
+    }
+}
