@@ -1,7 +1,10 @@
 //! Mutants: deliberate bugs that tests enable one at a time, to prove that some check detects each of them. Without
 //! the `mutants` feature, [`on`] is always false, so the hooks cost nothing in production.
+//!
+//! Product code uses four hooks: [`enforce`], [`trigger`], [`perform!`] and [`mutate!`]. To read the production rule,
+//! ignore the hook and the mutant's name, and skip the block of a `mutate!`.
 
-/// A deliberate bug, implemented as one condition where a rule is enforced. It is caught by this crate's tests, or by
+/// A deliberate bug, implemented as a hook where a rule is enforced. It is caught by this crate's tests, or by
 /// the check named in the simulator's catalogue in `sim/src/mutants/`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs, reason = "the testbed's catalogue describes each mutant")]
@@ -388,6 +391,61 @@ pub enum Mutant {
     ExpiredCutoffReturns,
     EarlyCutoffMisses,
 }
+
+/// The outcome of a check, which [`enforce`] can override.
+pub trait Check {
+    /// The outcome if the check passes.
+    const PASSED: Self;
+}
+
+impl Check for bool {
+    const PASSED: bool = true;
+}
+
+impl<E> Check for Result<(), E> {
+    const PASSED: Self = Ok(());
+}
+
+/// Returns `requirement`. With the mutant, it is still evaluated, but always passes.
+#[inline(always)]
+#[must_use]
+pub fn enforce<T: Check>(mutant: Mutant, requirement: T) -> T {
+    if on(mutant) { T::PASSED } else { requirement }
+}
+
+/// Returns `condition`, which triggers a refusal or another action. With the mutant, it is still evaluated, but the
+/// result is false.
+#[inline(always)]
+#[must_use]
+pub fn trigger(mutant: Mutant, condition: bool) -> bool {
+    condition && !on(mutant)
+}
+
+/// Marks a block of wrong code, which runs only with the mutant.
+///
+/// `mutate!(X, { wrong })` adds it. `mutate!(X, correct, { wrong })` evaluates it instead of `correct`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __mutate {
+    ($mutant:ident, $wrong:block) => {
+        if $crate::mutants::on($crate::mutants::Mutant::$mutant) $wrong
+    };
+    ($mutant:ident, $correct:expr, $wrong:block) => {
+        if $crate::mutants::on($crate::mutants::Mutant::$mutant) $wrong else { $correct }
+    };
+}
+
+/// Runs a block of production code, which the mutant skips.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __perform {
+    ($mutant:ident, $step:block) => {
+        if !$crate::mutants::on($crate::mutants::Mutant::$mutant) $step
+    };
+}
+
+#[doc(inline)]
+pub use {__mutate as mutate, __perform as perform};
 
 #[cfg(not(feature = "mutants"))]
 mod planted {

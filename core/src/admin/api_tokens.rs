@@ -11,7 +11,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 use crate::config::MAX_USER_INVITATION_TTL;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
 };
@@ -209,7 +209,7 @@ fn prune(state: &View, now: Wall) -> Vec<Change> {
     for (id, token) in state.all::<ApiToken>("") {
         // No link lasts longer than a reusable invitation.
         let may_have_links =
-            now < token.expires.after(MAX_USER_INVITATION_TTL) && !mutants::on(Mutant::PrunedTokenEndsLinks);
+            trigger(Mutant::PrunedTokenEndsLinks, now < token.expires.after(MAX_USER_INVITATION_TTL));
         match state.token_status(id, now) {
             Some(TokenStatus::Active) => {}
             Some(TokenStatus::Expired) if may_have_links => recent.push((token.expires, &**id)),
@@ -267,7 +267,7 @@ impl Decision for CreateApiToken {
             expires: now.after(self.lifetime),
             owner,
             former_owners,
-            creator: creator.filter(|_| !mutants::on(Mutant::ApiTokenOutlivesCreator)),
+            creator: mutate!(ApiTokenOutlivesCreator, creator, { None }),
             resets: state.token_resets(),
             cutoffs: state.cutoffs(&[CutoffSubject::Everybody]).to_text(),
         };

@@ -8,7 +8,7 @@ use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
 use crate::login::exposure::Channel;
 use crate::login::{RecheckOutcome, RecheckUser, Session};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, UserDenial, Work};
 use crate::state::{
     CellId, Client, CollectionInfo, CollectionValue, Guard, OffboardingSchedule, Permission, Rejection,
@@ -78,8 +78,8 @@ fn check_user(state: &View, user: &str, needed: &[Permission]) -> Result<(), Ref
         return Err(UserDenial::SessionEnded.into());
     }
     let is_for_help_desk = |permission: &Permission| {
-        TokenRole::HelpDesk.allows(*permission)
-            || *permission == Permission::Change && mutants::on(Mutant::HelpDeskResetsFactors)
+        let is_allowed = TokenRole::HelpDesk.allows(*permission);
+        mutate!(HelpDeskResetsFactors, is_allowed, { is_allowed || *permission == Permission::Change })
     };
     match state.is_admin(user) || state.is_helper(user) && needed.iter().all(is_for_help_desk) {
         true => Ok(()),
@@ -89,7 +89,7 @@ fn check_user(state: &View, user: &str, needed: &[Permission]) -> Result<(), Ref
 }
 
 fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permission]) -> Result<(), Refusal> {
-    let meets_policy = session.meets_policy(state) || mutants::on(Mutant::PolicyUncheckedOnSession);
+    let meets_policy = enforce(Mutant::PolicyUncheckedOnSession, session.meets_policy(state));
     match state.check(session, now) {
         Ok(()) if meets_policy && !session.is_only_for_link() => check_user(state, &session.user, needed)?,
         Err(Rejection::Unavailable) => return Err(Refusal::Unavailable),
@@ -124,9 +124,11 @@ fn check_app_freshness(principal: &Principal, before: &Context<'_>, changes: &[C
 /// # Errors
 /// As [`Principal::require`], or [`UserDenial::NotRecentForApp`].
 pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
-    if mutants::on(Mutant::SessionNotRechecked) && matches!(principal.actor(), Actor::User(_)) {
-        return Ok(());
-    }
+    mutate!(SessionNotRechecked, {
+        if matches!(principal.actor(), Actor::User(_)) {
+            return Ok(());
+        }
+    });
     let needed = permissions_for(before.state, changes);
     match changes.iter().all(|change| matches!(change, Change::Pin(_) | Change::Say(StatementKind::Admit, ..))) {
         // The administrators of a joining node's users file may introduce peers before that file is imported.

@@ -14,7 +14,7 @@ use super::{access, apply_patch};
 use crate::apps;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
@@ -354,10 +354,10 @@ impl Decision for DeleteClient {
         changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
         changes.extend(super::logos::removal(on.state, &self.id));
         changes.extend(apps::removal(on, &self.id, client));
-        if !mutants::on(Mutant::DenyLoses) {
+        perform!(DenyLoses, {
             // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
             changes.push(Change::deny(status::CLIENTS, &self.id));
-        }
+        });
         Ok(((), changes))
     }
 }

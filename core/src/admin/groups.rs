@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::apply_patch;
 use crate::login::exposure;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::{Claimant, Group, Membership, Namespace, WriteKind};
 
@@ -141,10 +141,9 @@ impl Decision for SetMembership {
         let mut changes = match (on.state.of_user::<Membership>(&self.user, &id).is_some(), self.belongs) {
             (true, true) if !is_withheld => Vec::new(),
             (false, false) => Vec::new(),
-            (_, true) => vec![Change::put(
-                id,
-                &Membership { sub: Some(user.sub).filter(|_| !mutants::on(Mutant::GroupsInherited)) },
-            )?],
+            (_, true) => {
+                vec![Change::put(id, &Membership { sub: mutate!(GroupsInherited, Some(user.sub), { None }) })?]
+            }
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
         if self.belongs && !changes.is_empty() {

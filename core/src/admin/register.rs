@@ -15,7 +15,7 @@ use super::clients::{check as check_client, fresh_secret, parse_profile, remove_
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{
     FOREIGN_ALGORITHMS, HS256, McpClient, OAuthError, SignatureCache, pairwise, validate_access_token,
@@ -126,10 +126,11 @@ impl Register {
         let token = self.token.as_ref().ok_or_else(refused)?;
         let claims = match validate_access_token(on, token, &self.proof) {
             Ok(accepted) => accepted.claims,
-            Err(_) if mutants::on(Mutant::RegistrationIgnoresUser) => {
-                crate::oauth::verify(on.state, token, on.now.wall, &self.proof).map_err(|_| refused())?.claims
+            Err(fault) => {
+                mutate!(RegistrationIgnoresUser, return Err(fault.stop(refused(), OAuthError::not_ready())), {
+                    crate::oauth::verify(on.state, token, on.now.wall, &self.proof).map_err(|_| refused())?.claims
+                })
             }
-            Err(fault) => return Err(fault.stop(refused(), OAuthError::not_ready())),
         };
         let scopes = claims.scope.unwrap_or_default();
         // This endpoint checks no proof of possession, so it must not accept a sender-constrained token.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::{
     Capability, CollectionValue, MAX_PROVIDERS, SectionName, SectionSettings, SiteLogo, StoredSection, View,
@@ -279,7 +279,7 @@ impl Decision for RemoveSettings {
         if *section == SectionName::Pages {
             changes.extend([SiteLogo::ID, SiteLogo::DARK_ID].map(Change::remove::<SiteLogo>));
         }
-        if section.is_user_source() && !mutants::on(Mutant::RemovedProviderKeepsSessions) {
+        if trigger(Mutant::RemovedProviderKeepsSessions, section.is_user_source()) {
             let stored = state.stored_sections(section);
             let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect();
             let users = state.users_with_account(&issuers);

@@ -9,7 +9,7 @@ use super::{SetMembership, apply_patch, must_repeat_denials};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::login::{exposure, foreign_hash};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, Work};
 use crate::state::text::check_name;
 use crate::state::{
@@ -101,11 +101,7 @@ impl AddUser {
         let display = name::display_form(&self.name);
         profile.name = profile.name.or_else(|| Some(display).filter(|display| *display != login_name));
         profile.chosen_name = profile.name.clone().filter(|_| by == Claimant::Visitor);
-        let sub = if mutants::on(Mutant::SubFromName) {
-            Sub::of_file("", &login_name)
-        } else {
-            Sub::random(*on.crypto.bytes::<16>())
-        };
+        let sub = mutate!(SubFromName, Sub::random(*on.crypto.bytes::<16>()), { Sub::of_file("", &login_name) });
         let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
         for group in &self.groups {
             on.state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;
@@ -281,7 +277,7 @@ impl Decision for DeleteUser {
         changes.extend(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name));
         changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
-        if has_former_subjects && !mutants::on(Mutant::FormerSubjectInherited) {
+        if trigger(Mutant::FormerSubjectInherited, has_former_subjects) {
             changes.push(Change::remove::<FormerSubjects>(&self.name));
         }
         if user.is_disabled || has_former_subjects {
@@ -346,7 +342,7 @@ pub(super) fn patch_profile(previous: &Profile, fields: &Json) -> Result<Profile
     if profile.email != previous.email {
         profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     }
-    let inherits = |flag: &str| fields.get(flag).is_none() && !mutants::on(Mutant::NewAddressStaysVerified);
+    let inherits = |flag: &str| trigger(Mutant::NewAddressStaysVerified, fields.get(flag).is_none());
     if profile.email != previous.email && inherits("email_verified") {
         profile.email_verified = None;
     }

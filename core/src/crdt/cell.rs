@@ -8,7 +8,7 @@ use super::clock::Hlc;
 use super::dot::{Dot, MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
 use super::vector::VersionVector;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::time::Wall;
 
 /// The most live siblings that a received cell may hold. An honest cell has one for each replica that wrote the key
@@ -122,17 +122,18 @@ impl<V: Clone> Cell<V> {
                     }
                 }
                 (Some(a), b) if b.is_none_or(|b| b.dot.seq < a.dot.seq) => {
-                    a.superseded_if(seen_there(a.dot) || mutants::on(Mutant::OrderOfArrival) && theirs.is_live())
+                    let is_seen = seen_there(a.dot);
+                    a.superseded_if(mutate!(OrderOfArrival, is_seen, { is_seen || theirs.is_live() }))
                 }
                 (_, Some(b)) => b.superseded_if(seen_here(b.dot)),
                 (_, None) => break,
             });
         }
         let merged = Cell { ops: ops.into() };
-        if mutants::on(Mutant::LastWriterWins) {
+        mutate!(LastWriterWins, {
             let last = latest(merged.siblings(), Wall(u64::MAX)).map(|sibling| sibling.dot);
             return merged.without(|dot| Some(dot) != last).unwrap_or(merged);
-        }
+        });
         merged
     }
 

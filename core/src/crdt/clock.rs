@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::time::Wall;
 
 const COUNTER_BITS: u32 = 16;
@@ -69,8 +69,8 @@ impl HybridClock {
     /// Advances the clock past a timestamp from another replica. The caller must exclude timestamps too far in the
     /// future.
     pub fn observe(&mut self, seen: Hlc) {
-        if !mutants::on(Mutant::ClockNotHybrid) {
+        perform!(ClockNotHybrid, {
             self.last = self.last.max(seen);
-        }
+        });
     }
 }

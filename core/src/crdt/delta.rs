@@ -9,7 +9,7 @@ use super::dot::MAX_SEQ;
 use super::fault::DeltaFault;
 use super::store::DottedStore;
 use super::vector::VersionVector;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 
 /// A delta for one peer, cut from one view of the store. The cut keeps that view, so it can produce its parts, also
 /// repeatedly, while the store changes. Cloning is O(1) except for the list of changed keys.
@@ -70,7 +70,7 @@ pub struct Changes<K> {
 
 impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> Cut<K, V> {
-        let is_incremental = peer.covers(view.floor()) || mutants::on(Mutant::NoFullSync);
+        let is_incremental = enforce(Mutant::NoFullSync, peer.covers(view.floor()));
         let selection = if is_incremental { Selection::Listed(view.uncovered(peer)) } else { Selection::Everything };
         Cut { view, selection, base: peer.clone(), part_ends: Vec::new() }
     }

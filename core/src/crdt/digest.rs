@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::cell::Sibling;
 use super::dot::write_hex;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// The number of buckets in a store's digest.
 pub const BUCKETS: usize = 256;
@@ -116,9 +116,7 @@ impl KeyHash {
             head[48 + 8 * index..][..8].copy_from_slice(&number.to_be_bytes());
         }
         let mut hasher = blake3::Hasher::new();
-        if mutants::on(Mutant::DigestOfKeysAlone) {
-            return Sum::from_hash(hasher.update(&self.0));
-        }
+        mutate!(DigestOfKeysAlone, { return Sum::from_hash(hasher.update(&self.0)) });
         hasher.update(&head);
         value.fingerprint(&mut |bytes| {
             hasher.update(bytes);

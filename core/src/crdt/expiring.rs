@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use imbl::{OrdMap, OrdSet};
 
 use super::digest::{Digest, Fingerprint, Sum};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::time::Wall;
 
 /// The width of an epoch, the span by which two replicas compare their entries: ten minutes.
@@ -214,8 +214,8 @@ impl<T: Entry> ExpiringMap<T> {
     /// Raises the purge mark to `up_to`, removes the entries that expire at or before it, and returns their keys.
     pub fn purge(&mut self, up_to: Wall) -> Vec<T> {
         self.purge_mark = self.purge_mark.max(up_to);
-        let slack = if mutants::on(Mutant::RevocationPurgedEarly) { EPOCH_MS } else { 0 };
-        let last = Wall(self.purge_mark.0.saturating_add(slack));
+        let last =
+            mutate!(RevocationPurgedEarly, self.purge_mark, { Wall(self.purge_mark.0.saturating_add(EPOCH_MS)) });
         let due =
             self.epochs.iter().filter(|((_, epoch), _)| epoch.start() <= last).flat_map(|(_, bucket)| &bucket.items);
         let expired: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, key)| key.clone()).collect();

@@ -15,7 +15,7 @@ use super::dot::{Dot, MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
 use super::index::Index;
 use super::vector::VersionVector;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 
 /// A replicated map with removal. Cloning is O(1), and a clone is an immutable view.
 ///
@@ -141,10 +141,10 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
             self.empty.remove(&(*touched, key.clone()));
             for dot in cell.context() {
                 self.index.remove(dot, key);
-                let lost = [Mutant::FloorLost, Mutant::TombstonesDroppedEarly, Mutant::ShallowContext];
-                if !lost.into_iter().any(mutants::on) {
-                    self.floor.raise(dot.replica, dot.seq);
-                }
+                mutate!(FloorLost, { continue });
+                mutate!(TombstonesDroppedEarly, { continue });
+                mutate!(ShallowContext, { continue });
+                self.floor.raise(dot.replica, dot.seq);
             }
         }
         dropped.into_iter().map(|(_, key, _)| key).collect()
@@ -193,17 +193,17 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 
     fn apply(&mut self, replica: ReplicaId, key: K, value: Option<V>, hlc: Hlc) -> Dot {
         let mut last = self.vector.get(replica);
-        if mutants::on(Mutant::CounterFromCells) {
+        mutate!(CounterFromCells, {
             last = self.cells.values().filter_map(|cell| Some(cell.op_of(replica)?.dot.seq)).max().unwrap_or(0);
-        }
+        });
         let dot = replica.dot(last + 1);
         let before = self.cells.get(&key).cloned();
         let cell = Cell::after(before.as_ref(), Op { dot, hlc, value });
         self.vector.raise(replica, dot.seq);
         self.put(key, before, cell);
-        if mutants::on(Mutant::ShallowContext) {
+        mutate!(ShallowContext, {
             self.drop_where(Bound::Unbounded, |_| true);
-        }
+        });
         dot
     }
 
@@ -214,7 +214,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     pub fn merge(&mut self, delta: Delta<K, V>) -> Result<Changes<K>, DeltaFault> {
         delta.validate()?;
         let mut changes = Changes::default();
-        if delta.full && !mutants::on(Mutant::VectorHeldBack) {
+        if trigger(Mutant::VectorHeldBack, delta.full) {
             self.apply_implied_removals(&delta, &mut changes);
         }
         for (key, theirs) in delta.cells {
@@ -225,7 +225,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         changes.advanced = self.raise(&delta.vector, delta.full.then_some(&delta.floor));
         for key in &changes.put {
             let covered = self.cells.get(key).is_some_and(|cell| cell.is_covered_by(&self.vector));
-            assert!(covered || mutants::on(Mutant::VectorHeldBack), "no context runs ahead of the vector");
+            assert!(enforce(Mutant::VectorHeldBack, covered), "no context runs ahead of the vector");
         }
         Ok(changes)
     }
@@ -235,7 +235,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// follows the same rule.
     fn apply_implied_removals(&mut self, delta: &Delta<K, V>, changes: &mut Changes<K>) {
         let carried: BTreeSet<&K> = delta.cells.iter().map(|(key, _)| key).collect();
-        let seen = |dot| delta.vector.knows(dot) || mutants::on(Mutant::FullSyncDeletesByAbsence);
+        let seen = |dot| enforce(Mutant::FullSyncDeletesByAbsence, delta.vector.knows(dot));
         let gone: Vec<_> = self
             .cells
             .iter()
@@ -251,8 +251,8 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     fn merge_cell(&mut self, key: K, theirs: &Cell<V>, there: &VersionVector, changes: &mut Changes<K>) {
         let before = self.cells.get(&key).cloned();
         let nothing = VersionVector::new();
-        let here = if mutants::on(Mutant::SeenMayComeBack) { &nothing } else { &self.vector };
-        let there = if mutants::on(Mutant::SenderVectorIgnored) { &nothing } else { there };
+        let here = mutate!(SeenMayComeBack, &self.vector, { &nothing });
+        let there = mutate!(SenderVectorIgnored, there, { &nothing });
         let merged = Cell::merge(before.as_ref(), theirs, |dot| here.knows(dot), |dot| there.knows(dot));
         match &before {
             Some(before) if before.same_dots(&merged) => return,
@@ -265,9 +265,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     }
 
     fn raise(&mut self, vector: &VersionVector, floor: Option<&VersionVector>) -> bool {
-        if mutants::on(Mutant::VectorHeldBack) {
-            return false;
-        }
+        mutate!(VectorHeldBack, { return false });
         let advanced = !self.vector.covers(vector) || floor.is_some_and(|floor| !self.floor.covers(floor));
         self.vector.join(vector);
         if let Some(floor) = floor {
@@ -283,7 +281,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         if let Some(before) = &before {
             before
                 .siblings()
-                .filter(|old| after.sibling(old.dot).is_none() && !mutants::on(Mutant::DigestKeepsTheDead))
+                .filter(|old| trigger(Mutant::DigestKeepsTheDead, after.sibling(old.dot).is_none()))
                 .for_each(|old| self.digest.subtract(&hash, hash.sibling(old)));
             if !before.is_live() {
                 self.empty.remove(&(before.touched(), key.clone()));

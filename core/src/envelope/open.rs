@@ -9,7 +9,7 @@ use super::seal::key_wrap;
 use crate::config::MAX_FRAME_BYTES;
 use crate::crypto::{Crypto, DecapsulationKey, KeyId, VerifyingKey, kem_key_id, subject_key_id};
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::wire;
 
 /// A frame with the right structure. None of its content is verified yet.
@@ -59,7 +59,7 @@ impl<'a> Sealed<'a> {
         }
         let digest_holds = <[u8; 32]>::from(Sha256::digest(content)) == digest;
         let signed = digest_holds && key.verify(&profile::signed_bytes(&digest), &signature);
-        if signed || mutants::on(Mutant::SignatureUnchecked) {
+        if enforce(Mutant::SignatureUnchecked, signed) {
             Ok(VerifiedFrame(self.inner))
         } else {
             Err(Reject::BadSignature)
@@ -82,9 +82,7 @@ impl VerifiedFrame<'_> {
         let mut content_key = Zeroizing::new([0; 32]);
         key_wrap(&shared).unwrap_key(&inner.wrapped_key, content_key.as_mut_slice()).map_err(|_| Reject::NotForUs)?;
         let sealed = [inner.ciphertext, &inner.tag].concat();
-        if mutants::on(Mutant::PacketInClear) {
-            return wire::packet::decode(inner.ciphertext);
-        }
+        mutate!(PacketInClear, { return wire::packet::decode(inner.ciphertext) });
         let plaintext = crypto.aead.open(&content_key, &inner.nonce, &[], &sealed).ok_or(Reject::NotForUs)?;
         wire::packet::decode(&plaintext)
     }

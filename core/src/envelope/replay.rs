@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Packet;
 use crate::config::MAX_NONCES_PER_SENDER;
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::time::Wall;
 
 /// The nonces of recent frames, by sender.
@@ -109,11 +109,11 @@ impl SenderNonces {
     }
 
     fn insert(&mut self, sent: Wall, nonce: [u8; 16], origin: Wall) -> Result<(), Reject> {
-        if self.nonces.contains(&nonce) && !mutants::on(Mutant::NoncesForgotten) {
+        if trigger(Mutant::NoncesForgotten, self.nonces.contains(&nonce)) {
             return Err(Reject::Replayed);
         }
         let floor = self.floor.max(origin);
-        if sent < floor || sent == floor && !mutants::on(Mutant::ReplayWindowOffByOne) {
+        if sent < floor || trigger(Mutant::ReplayWindowOffByOne, sent == floor) {
             return Err(Reject::Stale);
         }
         if self.nonces.len() >= MAX_NONCES_PER_SENDER

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::MAX_CLOCK_CORRECTION;
 use crate::crdt::{Digest, Incarnation, NodeId};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::state::{Activity, Capability, View};
 use crate::time::{Tick, Wall};
 use crate::wire::audit_copy::AuditKey;
@@ -83,8 +83,7 @@ impl Repair {
         }
         // A new incarnation may run on another database.
         let incarnations = view.nodes.get(&peer).map(|record| (view.identity.incarnation, record.incarnation));
-        if incarnations != self.incarnations && !mutants::on(Mutant::LostAuditLogNotRepaired) || now >= self.full_due
-        {
+        if trigger(Mutant::LostAuditLogNotRepaired, incarnations != self.incarnations) || now >= self.full_due {
             let position = Some(AuditKey(expired_before(view).0 as i64, [0; 16]));
             *self = Repair { position, incarnations, full_due: now.after(FULL_INTERVAL), ..Repair::default() };
         }

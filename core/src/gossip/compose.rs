@@ -9,7 +9,7 @@ use crate::config::{
     MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
 };
 use crate::crdt::{Cursor, Digest, Entry, MAX_ARRIVAL_BYTES, NodeId, ReplicaId, VersionVector};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{EntryId, EntryKind, EntryValue, NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::mark::Mark;
@@ -61,7 +61,7 @@ impl Peer {
     /// entries whose delivery is only presumed.
     pub(crate) fn compose_request(&mut self, local: &LocalState<'_>) -> (Message, SentSummary) {
         let lacks_cells = self.vector().is_some_and(|theirs| !theirs.covers(local.view.cells.vector()));
-        if lacks_cells && !mutants::on(Mutant::CellsOvertakeRevocations) {
+        if trigger(Mutant::CellsOvertakeRevocations, lacks_cells) {
             self.known.arrivals = self.known.arrivals_acked;
         }
         self.compose(local)
@@ -75,15 +75,15 @@ impl Peer {
         self.last_cut.note_part_bytes(max_bytes);
         let mut part =
             self.known.outgoing.as_mut().and_then(|outgoing| outgoing.part(local.marks, max_cells, max_bytes));
-        if let Some(part) = part.as_mut().filter(|_| mutants::on(Mutant::MovingView)) {
-            let now = |key| local.view.cells.get(key).cloned();
-            part.cells.iter_mut().for_each(|(key, cell)| *cell = now(key).unwrap_or(cell.clone()));
-        }
-        let (number, vector, digest) = match &self.known.outgoing {
-            Some(outgoing) if !mutants::on(Mutant::VectorReadLate) => {
-                (outgoing.number, outgoing.vector().clone(), outgoing.digest)
+        mutate!(MovingView, {
+            if let Some(part) = &mut part {
+                let now = |key| local.view.cells.get(key).cloned();
+                part.cells.iter_mut().for_each(|(key, cell)| *cell = now(key).unwrap_or(cell.clone()));
             }
-            Some(_) | None => {
+        });
+        let (number, vector, digest) = match mutate!(VectorReadLate, self.known.outgoing.as_ref(), { None }) {
+            Some(outgoing) => (outgoing.number, outgoing.vector().clone(), outgoing.digest),
+            None => {
                 let number = self.last_cut.number(local.number);
                 (number, local.view.cells.vector().clone(), local.view.cells.root())
             }
@@ -199,7 +199,7 @@ impl Peer {
     /// vector is too old to show this.
     fn drop_redundant_staging(&mut self, held: &VersionVector) {
         let obsolete = self.known.staging.as_ref().filter(|staging| staging.is_covered_by(held));
-        let Some(staging) = obsolete.filter(|_| !mutants::on(Mutant::NeedlessDeltaAwaited)) else {
+        let Some(staging) = mutate!(NeedlessDeltaAwaited, obsolete, { None }) else {
             return;
         };
         if self.known.outgoing.as_ref().is_some_and(|outgoing| !staging.is_covered_by(outgoing.vector())) {
@@ -249,8 +249,7 @@ impl Peer {
             items.iter().map(|(expiry, name, value)| arrival(*expiry, name, value)).collect();
         // An earlier reply with these entries may have been lost, and the peer must not reach a quorum without them.
         let mut contested = std::mem::take(&mut self.known.contested);
-        contested
-            .retain(|id| items.iter().all(|item| item.1 != *id) && !mutants::on(Mutant::ContestedRedemptionOmitted));
+        contested.retain(|id| trigger(Mutant::ContestedRedemptionOmitted, items.iter().all(|item| item.1 != *id)));
         let contested = contested.iter().filter_map(|id| Some(arrival(entries.expiry(id)?, id, entries.get(id)?)));
         arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
         while let Some((span, after)) = self.known.pending_epochs.pop_front() {
@@ -312,7 +311,7 @@ impl Peer {
         let raw = records.into_iter().map(|record| (record.raw.clone(), record.signature)).collect();
         let held = || local.view.nodes.values().chain(local.view.former.values());
         let all = || held().map(|record| (record.node, record.version)).collect();
-        (raw, if is_listed && !mutants::on(Mutant::VersionsUntold) { all() } else { Vec::new() }, sent)
+        (raw, if trigger(Mutant::VersionsUntold, is_listed) { all() } else { Vec::new() }, sent)
     }
 }
 

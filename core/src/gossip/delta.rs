@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use crate::config::{MAX_PART_CELLS, MAX_STAGED_CELLS};
 use crate::crdt::{Cell, Cut, Delta, Digest, ReplicaId, VersionVector};
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{CellId, Value};
 use crate::time::Tick;
 use crate::wire::cell_size;
@@ -242,11 +242,10 @@ impl IncomingDelta {
 
     /// Always `None`, because nothing is merged before the last part has arrived. Only mutants return a delta here.
     pub(super) fn premature_delta(&mut self) -> Option<ReceivedDelta> {
-        let cells = match () {
-            () if mutants::on(Mutant::PartsAsTheyCome) => std::mem::take(&mut self.cells),
-            () if mutants::on(Mutant::VectorCommitsEarly) && self.next == 1 => Vec::new(),
-            () => return None,
-        };
+        let mut cells = None;
+        mutate!(PartsAsTheyCome, { cells = Some(std::mem::take(&mut self.cells)) });
+        mutate!(VectorCommitsEarly, { cells = (self.next == 1).then(Vec::new) });
+        let cells = cells?;
         let (vector, floor) = (self.vector.clone(), VersionVector::new());
         Some(ReceivedDelta { delta: Delta { cells, vector, floor, full: false }, marks: self.marks.clone() })
     }

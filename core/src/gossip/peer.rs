@@ -12,7 +12,7 @@ use super::reachability::Reachability;
 use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
 use crate::crdt::{Cursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::gossip::ExchangeId;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, perform};
 use crate::state::{NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::Nonce;
@@ -119,7 +119,7 @@ impl LastCut {
         let max_count = (1 << LastCut::BITS) - 1;
         let count = match self.view == view {
             false => 0,
-            true if is_same || mutants::on(Mutant::CutsShareANumber) => self.count,
+            true if enforce(Mutant::CutsShareANumber, is_same) => self.count,
             true => (self.count + 1).min(max_count),
         };
         *self = LastCut { view, base: base.clone(), part_cells, part_bytes, count };
@@ -167,9 +167,11 @@ impl Peer {
 
     /// The version vector that the peer last sent, or `None` if it has not sent one yet.
     pub fn vector(&self) -> Option<&VersionVector> {
-        if mutants::on(Mutant::PresumedIsSaid) && self.known.presumed.is_some() {
-            return self.known.presumed.as_ref();
-        }
+        mutate!(PresumedIsSaid, {
+            if self.known.presumed.is_some() {
+                return self.known.presumed.as_ref();
+            }
+        });
         self.known.received_vectors.back().map(|(_, vector)| vector)
     }
 
@@ -332,7 +334,7 @@ impl Peer {
     /// Records that one of our messages has certainly arrived. Expiring entries before its start may have been in an earlier reply
     /// that is lost, so they are sent again unless the peer has confirmed them.
     pub(super) fn acknowledge_arrivals(&mut self, sent: &SentSummary) {
-        if sent.since <= self.known.arrivals_acked || mutants::on(Mutant::OvertakenReplyCounts) {
+        if enforce(Mutant::OvertakenReplyCounts, sent.since <= self.known.arrivals_acked) {
             self.known.arrivals_acked = self.known.arrivals_acked.max(sent.arrivals);
             self.known.arrivals = self.known.arrivals.max(sent.arrivals);
         } else {
@@ -342,8 +344,7 @@ impl Peer {
 
     /// Returns true if the peer has acknowledged all ops of this vector and all revocations up to this cursor.
     pub fn acknowledged(&self, vector: &VersionVector, arrivals: Cursor) -> bool {
-        let held =
-            if mutants::on(Mutant::SentCountsAsHeld) { self.known.arrivals } else { self.known.arrivals_acked };
+        let held = mutate!(SentCountsAsHeld, self.known.arrivals_acked, { self.known.arrivals });
         held >= arrivals && self.vector().is_some_and(|theirs| theirs.covers(vector))
     }
 
@@ -379,9 +380,9 @@ impl Peer {
     /// Discards everything known about the peer's former incarnation.
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
-        if !mutants::on(Mutant::FormerIncarnationAcknowledges) {
+        perform!(FormerIncarnationAcknowledges, {
             self.unstage();
             self.known = PeerKnowledge::default();
-        }
+        });
     }
 }

@@ -7,7 +7,7 @@ use super::joint;
 use super::peer::{OpenRound, Peer, REMEMBERED_VECTORS};
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, Span, VersionVector};
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::{Capability, EntryId, EntryKind, TimedAuditEntry, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{Message, RawRecord, WireEntry};
@@ -90,12 +90,12 @@ impl Peer {
         self.last_exchange = Some(now);
         self.known.presumed = None;
         let mut is_outdated = false;
-        if message.your_incarnation != own && !mutants::on(Mutant::YourIncarnationIgnored) {
+        if trigger(Mutant::YourIncarnationIgnored, message.your_incarnation != own) {
             // The message answers a former incarnation of this node, or none. Its references to our numbers mean nothing now, and
             // its delta was cut for a disk that may have held more than ours.
             message.heard = 0;
             message.want = None;
-            is_outdated = message.part.take().is_some() && !mutants::on(Mutant::OutdatedDeltaConfirms);
+            is_outdated = trigger(Mutant::OutdatedDeltaConfirms, message.part.take().is_some());
             (message.your_record, message.audit_stored) = (0, 0);
         }
         let audit_entries = self.receive_audit_entries(&message);
@@ -154,14 +154,13 @@ impl Peer {
             self.known.audit_stored = self.known.audit_stored.max(number);
         }
         let had_agreed = self.has_agreed;
-        let has_entries =
-            self.compare_expiring(local, comparison) || mutants::on(Mutant::ConfirmedWithoutRevocations);
+        let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
         // A vector from before this boot cannot show that this node has caught up.
         self.has_agreed &= had_agreed || !comparison.is_outdated;
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
-        let is_unmarked = view.mark_of(self.node).is_none() || mutants::on(Mutant::MarkedPeerConfirms);
+        let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.mark_of(self.node).is_none());
         // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
         let wall = view.read.wall.after(local.now.since(view.read.tick));
         let is_complete = comparison.purge_mark <= wall.after(view.config.gossip.max_clock_drift * 3);

@@ -13,7 +13,7 @@ use super::peer::{OpenRound, Peer};
 use super::{ExchangeId, Stats};
 use crate::config::GossipConfig;
 use crate::crdt::{Digest, NodeId};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::View;
 use crate::time::Tick;
 use crate::wire::message::Nonce;
@@ -208,8 +208,9 @@ impl Gossip {
         let confirming = self.peers.get(&node).filter(|peer| peer.can_clear_mark);
         let doublings = confirming.map_or(failures, Peer::failures_unheard);
         let backoff = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
-        let endless = mutants::on(Mutant::BackoffWithoutEnd) && failures >= 2;
-        let backoff = if endless { Duration::from_secs(3600) } else { self.jittered(backoff) };
+        let backoff = mutate!(BackoffWithoutEnd, self.jittered(backoff), {
+            if failures >= 2 { Duration::from_secs(3600) } else { self.jittered(backoff) }
+        });
         if let Some(peer) = self.peers.get_mut(&node) {
             let waited = peer.open_round.take().map_or(Duration::ZERO, |flight| now.since(flight.sent));
             peer.note_wait(waited);
@@ -256,8 +257,9 @@ impl Gossip {
     /// Drops the votes that peers have not renewed. Rounds are retried once per heartbeat, so one may be lost.
     pub(crate) fn expire_clock_votes(&mut self, config: &GossipConfig, now: Tick) {
         let lifetime = (config.heartbeat + config.interval + config.round_timeout) * 2;
-        for peer in self.peers.values_mut().filter(|_| !mutants::on(Mutant::ClockVotesNeverExpire)) {
-            if peer.clock_vote().is_some_and(|vote| now.since(vote.cast) > lifetime) {
+        for peer in self.peers.values_mut() {
+            let is_expired = peer.clock_vote().is_some_and(|vote| now.since(vote.cast) > lifetime);
+            if trigger(Mutant::ClockVotesNeverExpire, is_expired) {
                 peer.refuse_clock(false);
             }
         }
@@ -273,7 +275,7 @@ impl Gossip {
 
     fn push_targets(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
         let mut targets: Vec<NodeId> = Vec::new();
-        let awaited = awaited && !mutants::on(Mutant::PresumedIsNotAsked);
+        let awaited = trigger(Mutant::PresumedIsNotAsked, awaited);
         let owes_ack = |peer: &Peer| {
             !peer.acknowledged(view.cells.vector(), view.entries.arrivals_end())
                 || !peer.has_audit_entries(view.recent_audit.last())
@@ -306,10 +308,10 @@ impl Gossip {
     /// within the heartbeat.
     fn skips(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
         let heartbeat = view.config.gossip.heartbeat;
-        let quiet = |peer: &Peer| peer.is_quiet_for(heartbeat, now) && !mutants::on(Mutant::HeartbeatNever);
+        let quiet = |peer: &Peer| trigger(Mutant::HeartbeatNever, peer.is_quiet_for(heartbeat, now));
         let needs_round = |peer: &Peer| quiet(peer) || peer.is_confirmation_due || !peer.has_contact_since_doubt();
         let equal = |peer: &&mut Peer| peer.is_equal(view, record_digest) && !needs_round(peer);
-        let Some(peer) = self.peers.get_mut(&node).filter(equal).filter(|_| !mutants::on(Mutant::NeverSkips)) else {
+        let Some(peer) = mutate!(NeverSkips, self.peers.get_mut(&node).filter(equal), { None }) else {
             return false;
         };
         peer.stats.skips += 1;

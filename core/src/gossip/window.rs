@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::config::MAX_PART_BYTES;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::time::Tick;
 
 /// The first messages are small, so that even a peer behind a slow link learns that it is missing changes.
@@ -25,7 +25,7 @@ impl Default for SendWindow {
 
 impl SendWindow {
     pub fn bytes(&self) -> usize {
-        if mutants::on(Mutant::SlowTransferCountsAsDone) { MAX_PART_BYTES } else { self.bytes }
+        mutate!(SlowTransferCountsAsDone, self.bytes, { MAX_PART_BYTES })
     }
 
     /// Records that a message had more data to send than fitted.

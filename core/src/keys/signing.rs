@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use super::{MAX_ACCESS_TTL, thumbprint};
 use crate::config::{Config, MAX_FURTHER_KEYS, MAX_TOKEN_KEYS};
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPrivateKey};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{JwsSigner, KeyStage, PublishedKey, Signer};
 use crate::time::{Now, Tick, Wall};
 
@@ -124,8 +124,12 @@ pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) 
     let set = |keys: &mut Vec<OwnKey>, kid: &str, change: &dyn Fn(&mut OwnKey)| {
         keys.iter_mut().filter(|key| *key.published.kid == *kid).for_each(change);
     };
+    mutate!(KidReused, {
+        if matches!(step, KeyStep::Mint(_)) && revive(keys) {
+            return true;
+        }
+    });
     match step {
-        KeyStep::Mint(_) if mutants::on(Mutant::KidReused) && revive(keys) => {}
         KeyStep::Mint(algorithm) => match OwnKey::generate(*algorithm, crypto, now.wall) {
             Some(key) => keys.push(key),
             None => return false,
@@ -224,13 +228,11 @@ fn acknowledge(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
 fn may_activate(key: &OwnKey, is_successor: bool, context: &RotationContext<'_>) -> bool {
     let waited = |since: Tick| context.now.tick.since(since) >= context.config.tokens.jwks_max_age;
     let known = (context.peers_know)(&key.published.kid) && (!is_successor || key.acknowledged.is_some_and(waited));
-    known || mutants::on(Mutant::SignBeforePublish)
+    enforce(Mutant::SignBeforePublish, known)
 }
 
 fn retire(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {
-    if mutants::on(Mutant::KeyForgottenEarly) {
-        return KeyStep::Retire(key.kid(), context.now.wall);
-    }
+    mutate!(KeyForgottenEarly, { return KeyStep::Retire(key.kid(), context.now.wall) });
     let last = context.now.wall.after(MAX_ACCESS_TTL);
     // The last token must have expired on every clock within the allowed drift.
     KeyStep::Retire(key.kid(), last.after(context.config.gossip.max_clock_drift * 2))

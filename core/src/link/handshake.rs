@@ -3,7 +3,7 @@
 use super::frame::{self, HandshakeFrame, Hello, Status};
 use super::secret::{Direction, Secret, SecretProof, Secrets};
 use crate::crdt::{Incarnation, NodeId};
-use crate::mutants::{Mutant, on};
+use crate::mutants::{Mutant, trigger};
 
 /// One end of a TLS session in which both sides proved their identities.
 #[derive(Clone, Copy)]
@@ -73,7 +73,7 @@ impl<'a> Party<'a> {
         if hello.cluster != self.cluster {
             return Err(Status::ClusterMismatch);
         }
-        let ids_differ = (hello.from, hello.to) != (self.peer, self.own) && !on(Mutant::LinkIdsUnread);
+        let ids_differ = trigger(Mutant::LinkIdsUnread, (hello.from, hello.to) != (self.peer, self.own));
         if ids_differ || !Party::calls(self.peer, self.own) {
             return Err(Status::DirectionalRule);
         }

@@ -7,7 +7,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 use super::frame::{self, HandshakeFrame, MAC_BYTES, Mac, Status};
-use crate::mutants::{Mutant, on};
+use crate::mutants::mutate;
 
 /// The minimum length of a secret. A shorter one might be guessed.
 pub const MIN_SECRET_BYTES: usize = 32;
@@ -87,7 +87,7 @@ impl Secret {
             Direction::Request => b"request\0",
             Direction::Response => b"response",
         };
-        let exporter = if on(Mutant::ExporterUnbound) { &[0; 32] } else { exporter };
+        let exporter = mutate!(ExporterUnbound, exporter, { &[0; 32] });
         *blake3::Hasher::new_keyed(&self.0).update(tag).update(exporter).update(payload).finalize().as_bytes()
     }
 
@@ -147,9 +147,10 @@ impl Secrets {
 
     /// Returns true if a link that was opened with this proof would still be accepted.
     pub fn still_accepts(&self, proof: SecretProof) -> bool {
+        mutate!(WithdrawnSecretKept, { return true });
         match (self.mode, proof.0) {
             (Mode::Off, _) | (Mode::Permissive, None) => true,
-            _ if on(Mutant::WithdrawnSecretKept) => true,
+
             (Mode::Required, None) => false,
             (Mode::Permissive | Mode::Required, Some(_)) => self.accepted().any(|secret| secret.proof() == proof),
         }
@@ -174,8 +175,9 @@ impl Secrets {
         match self.mode {
             Mode::Off => return Ok(None),
             Mode::Permissive if *presented == [0; MAC_BYTES] => return Ok(None),
-            Mode::Required if *presented == [0; MAC_BYTES] && on(Mutant::UnprovedLetIn) => return Ok(None),
-            Mode::Required if *presented == [0; MAC_BYTES] => return Err(Status::AuthRequired),
+            Mode::Required if *presented == [0; MAC_BYTES] => {
+                return mutate!(UnprovedLetIn, Err(Status::AuthRequired), { Ok(None) });
+            }
             Mode::Permissive | Mode::Required => {}
         }
         self.find_signer(direction, exporter, payload, presented).map(Some).ok_or(Status::MacMismatch)
@@ -199,7 +201,7 @@ impl Secrets {
 
     /// The current secret, then the previous one; none while the mode is off.
     pub(super) fn accepted(&self) -> impl Iterator<Item = &Secret> {
-        let previous = self.previous.iter().filter(|_| !on(Mutant::PreviousSecretRefused));
+        let previous = mutate!(PreviousSecretRefused, self.previous.as_ref(), { None });
         self.current.iter().chain(previous).filter(|_| self.mode != Mode::Off)
     }
 }

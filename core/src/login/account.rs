@@ -17,7 +17,7 @@ use super::session::{self, Session};
 use super::totp;
 use super::webauthn::{self, PublicKeyCredential, RegisteredCredential};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Receipt, Revocation, Work};
 use crate::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, ImportedPassword, MAX_PASSKEYS, Passkey, RecoveryCodes,
@@ -219,8 +219,8 @@ impl Session {
 
     /// Appends the changes that revoke all of the user's sessions and tokens.
     pub(super) fn with_revocation(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
-        let revocations = Change::revoke(Revocation::User(&self.user), on.state).into_iter();
-        changes.extend(revocations.filter(|_| !mutants::on(Mutant::NewPasswordEndsNothing)));
+        let revocations = Change::revoke(Revocation::User(&self.user), on.state);
+        perform!(NewPasswordEndsNothing, { changes.extend(revocations) });
         changes
     }
 }

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::check_cached_status;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{Activity, AppPassword, AppProtocol, Capability, Client, DenialReason, Rejection, Sub, View};
 use crate::time::Wall;
 
@@ -154,7 +154,7 @@ impl View {
         let mut stored = self.stored_app_passwords(&user).map(|(_, record)| record);
         let record = stored
             .find(|record| record.hash[..].ct_eq(&hash[..]).into())
-            .filter(|record| record.client == client_id || mutants::on(Mutant::AppPasswordOpensOtherApp))
+            .filter(|record| enforce(Mutant::AppPasswordOpensOtherApp, record.client == client_id))
             .filter(|_| self.app_for_passwords(client_id).is_some())
             .ok_or(AppPasswordDenial::Wrong)?;
         self.check(&(&*user, record), now).map_err(|rejection| match rejection {
@@ -183,9 +183,7 @@ impl View {
     /// Checks that the owner of a password may use its app now, with the factors that its creation had.
     fn admits_app_password(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
         check_cached_status(self, user)?;
-        if mutants::on(Mutant::AppPasswordSkipsRule) {
-            return Ok(());
-        }
+        mutate!(AppPasswordSkipsRule, { return Ok(()) });
         self.may_use_after(user, &password.client, password.is_mfa)?;
         // The rules assume that a user who cannot sign in with one factor has presented two. An older password has not.
         let lacks_factor = !password.is_mfa && self.counts_as_two_factors(user, false);

@@ -14,7 +14,7 @@ use super::session::{OpenSession, Session, amr};
 use super::webauthn::PublicKeyCredential;
 use super::{encrypted, passkey};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Revocation};
 use crate::state::{Authenticator, CollectionValue, Enrolment, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey};
 
@@ -159,7 +159,7 @@ pub(super) fn record(
     sub: Sub,
     changes: &mut Vec<Change>,
 ) -> Result<Option<ResetCounts>, Invalid> {
-    let enrolments = on.state.after_enrolment(user, sub).filter(|_| !mutants::on(Mutant::ConcurrentEnrolmentsValid));
+    let enrolments = mutate!(ConcurrentEnrolmentsValid, on.state.after_enrolment(user, sub), { None });
     let Some(enrolments) = enrolments else { return Ok(on.state.known_resets(user, sub)) };
     let removed = [Passkey::COLLECTION, PasskeyHandle::COLLECTION, TotpKey::COLLECTION];
     let former = on.state.factor_cells(user).into_iter().filter(|cell| removed.contains(&cell.collection));

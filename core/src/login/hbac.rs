@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 
 /// A rule that allows users to use services on hosts.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ impl<Name: Ord> HbacRequest<'_, Name> {
     /// Whether one enabled rule selects the user, the host and the service.
     pub fn is_allowed_by(&self, rules: &[HbacRule<Name>]) -> bool {
         rules.iter().any(|rule| {
-            (rule.is_enabled || mutants::on(Mutant::DisabledHbacRuleAllows))
+            enforce(Mutant::DisabledHbacRuleAllows, rule.is_enabled)
                 && rule.hosts.selects(self.host)
                 && rule.services.selects(self.service)
                 && rule.users.selects(self.user)

@@ -9,7 +9,7 @@ use data_encoding::BASE32_NOPAD;
 
 use super::{account, passkey, webauthn};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, perform, trigger};
 use crate::request::{Change, Context};
 use crate::state::{
     Authenticator, Capability, CellId, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle,
@@ -116,7 +116,7 @@ pub fn subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<
     if has_former {
         changes.push(Change::put(user, &former)?);
     }
-    if source.is_disabled && !mutants::on(Mutant::ImportEnablesUser) {
+    if trigger(Mutant::ImportEnablesUser, source.is_disabled) {
         changes.push(Change::deny(status::USERS, user));
     } else if has_former && !state.is_denied(status::USERS, user) {
         changes.push(Change::Put(CellId::new(status::USERS, user), status::enabled_with_former_subjects()));
@@ -145,13 +145,12 @@ fn check_unused(state: &View, subject: &str) -> Result<(), Invalid> {
 /// The first identifier for this user that no deleted namesake had.
 fn derived_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Sub {
     // Namesakes who are imported concurrently must not merge: one's password would get the other's groups and role.
-    let name = if mutants::on(Mutant::ImportMergesSources) { "" } else { source.source };
+    let name = mutate!(ImportMergesSources, source.source, { "" });
     let seed = source.sub.map_or_else(|| format!("{name}\n{}", source.email.unwrap_or_default()), str::to_owned);
     let mut generation = 0;
     loop {
         let sub = Sub::of_import(&state.config.cluster, user, &seed, generation);
-        if state.value(SubjectOwner::COLLECTION, &sub.to_string()).is_none() || mutants::on(Mutant::ImportedSubReused)
-        {
+        if enforce(Mutant::ImportedSubReused, state.value(SubjectOwner::COLLECTION, &sub.to_string()).is_none()) {
             return sub;
         }
         generation += 1;
@@ -180,9 +179,9 @@ pub fn authenticator(on: &Context<'_>, user: &str, sub: Sub, source: SourceTotp<
     let native = key.native_secret();
     let (secret, resets) = (native.unwrap_or_else(|| key.digest()), on.state.known_resets(user, sub));
     let mut changes = Vec::new();
-    if !mutants::on(Mutant::ImportedAuthenticatorSkipped) {
+    perform!(ImportedAuthenticatorSkipped, {
         changes.push(Change::put(user, &Authenticator { sub, secret, added: on.now.wall, resets })?);
-    }
+    });
     if native.is_none() {
         changes.push(Change::put(user, &key)?);
     }
@@ -201,7 +200,7 @@ pub fn passkeys(on: &Context<'_>, user: &str, sub: Sub, sources: &[SourcePasskey
         result.lost_second_factor = result.credentials.is_empty();
         // Two-factor authentication with a passkey is on while there is a list of recovery codes, even an empty one.
         let codes = RecoveryCodes { sub, hashes: Vec::new(), resets: on.state.known_resets(user, sub) };
-        let is_on = !result.lost_second_factor && !mutants::on(Mutant::ImportedPasskeyOptional);
+        let is_on = trigger(Mutant::ImportedPasskeyOptional, !result.lost_second_factor);
         result.changes.extend(Change::put(user, &codes).ok().filter(|_| is_on));
     }
     result

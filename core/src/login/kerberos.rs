@@ -13,7 +13,7 @@ use super::second_factor::{self, FirstFactorResult};
 use super::session::{self, OpenSession, Session, SessionFault, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::{KERBEROS_REPLAY_TTL, MAX_PRINCIPAL_BYTES, Upstream};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{
     Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Outcome, Question, Work,
 };
@@ -71,7 +71,7 @@ impl Session {
     /// Whether the sign-in shows that the user was present at the time `authenticated`. Any check for a recent sign-in
     /// must require this.
     pub fn can_be_fresh(&self) -> bool {
-        self.amr.iter().all(|method| method != amr::KERBEROS) || mutants::on(Mutant::KerberosCountsAsFresh)
+        enforce(Mutant::KerberosCountsAsFresh, self.amr.iter().all(|method| method != amr::KERBEROS))
     }
 }
 
@@ -93,15 +93,16 @@ impl Decision for LogInWithKerberos {
         let directory = on.state.kerberos_directory().ok_or(KerberosFault::Off)?;
         let name = self.name_in(&directory.kerberos_realm)?;
         let entry = second_factor::used_factor_id(&[b"kerberos", &self.authenticator]);
-        if on.state.entries.contains(&entry) && !mutants::on(Mutant::KerberosReplayAccepted) {
+        if trigger(Mutant::KerberosReplayAccepted, on.state.entries.contains(&entry)) {
             return Err(KerberosFault::Replayed.into());
         }
-        if mutants::on(Mutant::KerberosMatchesLocalUser)
-            && let Some(user) = on.state.user(name)
-            && let Ok(passed) = second_factor::admit(on, name, user.sub, amr::KERBEROS)
-        {
-            return Ok((passed, Vec::new()));
-        }
+        mutate!(KerberosMatchesLocalUser, {
+            if let Some(user) = on.state.user(name)
+                && let Ok(passed) = second_factor::admit(on, name, user.sub, amr::KERBEROS)
+            {
+                return Ok((passed, Vec::new()));
+            }
+        });
         let (subject, claims) = match on.known.directory_response() {
             Some(DirectoryResponse::Person { subject, claims }) => (subject.clone(), claims.clone()),
             Some(DirectoryResponse::Nobody) => return Err(KerberosFault::NoUser.into()),
@@ -130,7 +131,7 @@ impl LogInWithKerberos {
     /// The principal without its realm. Realms are case-sensitive (RFC 4120, section 6.1).
     fn name_in(&self, realm: &str) -> Result<&str, KerberosFault> {
         let (name, own) = self.principal.split_once('@').ok_or(KerberosFault::OtherRealm)?;
-        if own != realm && !mutants::on(Mutant::KerberosRealmUnchecked) {
+        if trigger(Mutant::KerberosRealmUnchecked, own != realm) {
             return Err(KerberosFault::OtherRealm);
         }
         // A backslash escapes a separator, so such a name could be read in two ways.
@@ -154,7 +155,7 @@ impl Question for MayNegotiate {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         let is_automatic = on.state.kerberos_directory().is_some_and(|directory| !directory.is_kerberos_manual);
-        if !is_automatic || self.has_signed_out && !mutants::on(Mutant::KerberosUndoesSignOut) {
+        if !is_automatic || trigger(Mutant::KerberosUndoesSignOut, self.has_signed_out) {
             return Outcome::answer(false);
         }
         let Some(cookie) = self.cookie.clone() else { return Outcome::answer(true) };

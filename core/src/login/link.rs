@@ -28,7 +28,7 @@ use super::second_factor::{self, FirstFactorResult, Ticket};
 use super::session::{Session, amr};
 use super::webauthn::PublicKeyCredential;
 use crate::codec;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
     Activity, Credential, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission, Profile, Rejection, Sub,
@@ -239,7 +239,7 @@ impl LinkPayload {
         mailed_to: Option<&str>,
     ) -> LinkPayload {
         let subjects = CutoffSubject::of_user(user);
-        let known = on.state.cutoffs(&subjects[..2 - usize::from(mutants::on(Mutant::LinkWithoutCutoffs))]);
+        let known = on.state.cutoffs(mutate!(LinkWithoutCutoffs, &subjects[..2], { &subjects[..1] }));
         let known = [0, 1].map(|index| known.0.get(index).map(CutoffVector::to_bytes).unwrap_or_default().into());
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
         let mut payload = LinkPayload {
@@ -330,8 +330,11 @@ impl LinkPayload {
             LinkCreator::Operator => Ok(()),
             LinkCreator::SelfService if allows_self_reset(view, &self.user) => Ok(()),
             LinkCreator::SelfService => Err(LinkFault::Void.into()),
-            LinkCreator::User { .. } if mutants::on(Mutant::LinkMakerUnjudged) => Ok(()),
-            LinkCreator::User { user, .. } if is_unchanged && view.may_let_in(user, &self.user) => Ok(()),
+            LinkCreator::User { user, .. }
+                if enforce(Mutant::LinkMakerUnjudged, is_unchanged && view.may_let_in(user, &self.user)) =>
+            {
+                Ok(())
+            }
             LinkCreator::User { .. } if now.0 < self.created.0.saturating_add(REPLICATION_GRACE_MS) => {
                 Err(LinkFault::NotReady.into())
             }

@@ -11,7 +11,7 @@ use super::link::Link;
 use super::password::LoginFault;
 use super::session::Session;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Revocation};
 use crate::state::name::{display_name, email_address};
 use crate::state::{Activity, CollectionValue, DataKey, EmailChange, Profile, Sub, User, View};
@@ -219,8 +219,10 @@ fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Early
     let pending = pending.filter(|pending| view.check(&(&*key, *pending), on.now.wall).is_ok());
     let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
     let is_valid = |user: &User<'_>| {
-        let is_reused = mutants::on(Mutant::EmailLinkReusable) && user.profile.verified_address() == Some(&address);
-        user.sub == sub && (is_pending || is_reused) && view.profile_source(&key).is_none()
+        let is_pending = mutate!(EmailLinkReusable, is_pending, {
+            is_pending || user.profile.verified_address() == Some(&address)
+        });
+        user.sub == sub && is_pending && view.profile_source(&key).is_none()
     };
     let Some(user) = view.user(&key).filter(is_valid) else {
         // The request may have been made on another node a moment ago.

@@ -10,7 +10,7 @@ use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::Upstream;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Work};
 use crate::state::name::normalize_name;
 use crate::state::{Activity, Credential, DataKey, ImportedPassword, Namespace, Sub, View};
@@ -143,11 +143,11 @@ impl LogIn {
         };
         let work = || EarlyExit::Work(Work::HashPassword { password: self.password.clone() });
         let hash = on.known.hashed().ok_or_else(work)?.to_owned();
-        let change = if mutants::on(Mutant::RehashRewritesCredential) {
-            Change::put(name, &Credential::new(hash, on.now.wall, sub))
-        } else {
-            Change::put(name, &ImportedPassword { reference: foreign.reference.clone(), hash, is_upgraded: true })
-        };
+        let change = mutate!(
+            RehashRewritesCredential,
+            Change::put(name, &ImportedPassword { reference: foreign.reference.clone(), hash, is_upgraded: true }),
+            { Change::put(name, &Credential::new(hash, on.now.wall, sub)) }
+        );
         Ok(change.into_iter().collect())
     }
 

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::MIN_PASSWORD_CHARS;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::state::name::normalize_password;
 use crate::state::{Namespace, Profile, View};
 
@@ -86,7 +86,7 @@ impl View {
         password: &str,
     ) -> Result<(), Weakness> {
         let has_policy = self.policies().check_passwords || self.min_password_chars() > MIN_PASSWORD_CHARS;
-        match has_policy && !mutants::on(Mutant::PasswordPolicyIgnored) {
+        match trigger(Mutant::PasswordPolicyIgnored, has_policy) {
             true => self.check_new_password(user, profile, password),
             false => Ok(()),
         }

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::password::{IssuedSession, LoginFault};
 use super::session::{self, Session};
 use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Change, Context, Decision, DecisionResult};
 use crate::state::{Capability, Client, CutoffSubject, SessionClients, View};
 
@@ -43,8 +43,8 @@ impl Decision for RenewSession {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<RenewedSession, LoginFault> {
-        let former =
-            session::revocable_session(on, &self.former).filter(|_| !mutants::on(Mutant::SessionNotContinued));
+        let former = session::revocable_session(on, &self.former);
+        let former = mutate!(SessionNotContinued, former, { None });
         let (session, replaced, change) = match former.as_ref().and_then(|former| self.continued(on, former)) {
             Some(session) => {
                 let change = keep_clients(on.state, &session);
@@ -64,7 +64,7 @@ impl RenewSession {
     /// password, and this node has then just accepted the old one.
     fn continued(&self, on: &Context<'_>, former: &Session) -> Option<Session> {
         let (view, fresh) = (on.state, &self.session);
-        let is_same_user = former.sub == fresh.sub || mutants::on(Mutant::OtherUsersSessionContinued);
+        let is_same_user = enforce(Mutant::OtherUsersSessionContinued, former.sub == fresh.sub);
         if !is_same_user || session::has_ended(view, former, on.now.wall) {
             return None;
         }
@@ -86,7 +86,8 @@ impl RenewSession {
 fn keep_clients(view: &View, session: &Session) -> Option<Change> {
     let entry = SessionClients::entry(session.sid);
     let is_kept = view.entries.expiry(&entry).is_some_and(|expiry| expiry >= session.expires);
-    if is_kept || mutants::on(Mutant::RenewedSessionForgetsApps) {
+    mutate!(RenewedSessionForgetsApps, { return None });
+    if is_kept {
         return None;
     }
     let clients = view.session_clients(session.sid).or_else(|| {

@@ -12,7 +12,7 @@ use super::password::{IssuedSession, LoginFault};
 use super::session::{self, amr};
 use super::totp;
 use crate::config::CUTOFF_TTL;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
 use crate::state::{
     Activity, CredentialKind, CutoffSubject, DataKey, EntryId, EntryKind, RecoveryCodes, Rejection, Requirements,
@@ -316,11 +316,11 @@ impl Decision for VerifySecondFactor {
     const NAME: &'static str = "second_factor";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
-        if mutants::on(Mutant::EnrolmentTicketOpensSession)
-            && let Ok(EnrolmentTicket { first, .. }) = EnrolmentTicket::read(on, &self.ticket)
-        {
-            return Ok((open_session(on, &first.user, first.sub, &[&first.first_method])?, Vec::new()));
-        }
+        mutate!(EnrolmentTicketOpensSession, {
+            if let Ok(EnrolmentTicket { first, .. }) = EnrolmentTicket::read(on, &self.ticket) {
+                return Ok((open_session(on, &first.user, first.sub, &[&first.first_method])?, Vec::new()));
+            }
+        });
         let pending = PendingLogin::read(on, &self.ticket)?;
         let PendingLogin { user, sub, first_method: first, .. } = &pending;
         let (changes, methods) = match &self.proof {
@@ -335,7 +335,7 @@ impl Decision for VerifySecondFactor {
             }
             FactorProof::TrustedBrowser(cookie) if is_trusted(on, &pending, cookie) => {
                 // The cookie does not show that the user is present, so the time of the first factor applies.
-                let at = pending.authenticated.filter(|_| !mutants::on(Mutant::TrustedBrowserRenewsAuthTime));
+                let at = mutate!(TrustedBrowserRenewsAuthTime, pending.authenticated, { None });
                 return Ok((backdate(on, open_session(on, user, *sub, &[first])?, at)?, Vec::new()));
             }
             FactorProof::TrustedBrowser(_) => return Err(LoginFault::WrongCode.into()),

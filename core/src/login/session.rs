@@ -11,11 +11,11 @@ use zeroize::Zeroizing;
 
 use crate::codec;
 use crate::config::CUTOFF_TTL;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::request::{Context, Outcome, Question};
 use crate::state::{
     Activity, CredentialKind, CutoffSubject, DataKey, DenialReason, EntryId, KnownCutoffs, Rejection, Requirements,
-    Revocable, Sub, Validity, View, WrappingKey, WrappingKeyId, enforce,
+    Revocable, Sub, Validity, View, WrappingKey, WrappingKeyId,
 };
 use crate::time::Wall;
 
@@ -244,7 +244,7 @@ impl Question for OpenSession {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         self.open(on).map(|opened| match opened {
-            Ok(session) if session.is_only_for_link() && !mutants::on(Mutant::LinkSessionServed) => {
+            Ok(session) if trigger(Mutant::LinkSessionServed, session.is_only_for_link()) => {
                 Err(SessionFault::Void("this session is only valid for setting a password with a link"))
             }
             opened => opened,
@@ -266,7 +266,7 @@ impl OpenSession {
     fn open(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
         match self.open_without_policy(on) {
             Outcome::Done { answer: Ok(session), .. }
-                if !session.meets_policy(on.state) && !mutants::on(Mutant::PolicyUncheckedOnSession) =>
+                if !enforce(Mutant::PolicyUncheckedOnSession, session.meets_policy(on.state)) =>
             {
                 let fault = Err(SessionFault::Void("two-factor authentication is now required: sign in again"));
                 match session.is_mfa() {

@@ -1,7 +1,7 @@
 //! The record of a sign-out, which must outlive every cookie of the session.
 
 use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{Change, Context};
 use crate::state::{Capability, EntryId};
 use crate::time::Wall;
@@ -18,10 +18,12 @@ pub(crate) fn sign_out(on: &Context<'_>, sid: [u8; 16], known: Option<Wall>) -> 
 /// to issue because the sign-out has not reached it. `known` is the expiry of one cookie.
 pub(crate) fn sign_out_expiry(on: &Context<'_>, known: Option<Wall>) -> Wall {
     let (config, now) = (&on.state.config, on.now.wall);
-    if mutants::on(Mutant::EndedSessionReturns) && known.is_none() {
-        return now.after(config.tokens.session_ttl);
-    }
-    if !on.state.supports(Capability::SESSION_RENEWAL) || mutants::on(Mutant::SignOutExpiresWithCookie) {
+    mutate!(EndedSessionReturns, {
+        if known.is_none() {
+            return now.after(config.tokens.session_ttl);
+        }
+    });
+    if !trigger(Mutant::SignOutExpiresWithCookie, on.state.supports(Capability::SESSION_RENEWAL)) {
         return known.unwrap_or(now.after(CUTOFF_TTL));
     }
     // The session may have begun just now, on a node whose clock is ahead.

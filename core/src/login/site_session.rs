@@ -9,11 +9,11 @@ use minicbor::{Decode, Encode};
 use super::session::{self, MAX_COOKIE_CHARS, Session, amr};
 use crate::codec;
 use crate::config::SITE_CODE_TTL;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
     CredentialKind, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Rejection, Requirements, Revocable,
-    SiteOrigin, Sub, Validity, View, WrappingKeyId, enforce,
+    SiteOrigin, Sub, Validity, View, WrappingKeyId,
 };
 use crate::time::Wall;
 
@@ -85,8 +85,8 @@ impl SiteBinding<'_> {
 
     /// The head has a fixed length, and no other part but the last can contain a zero byte.
     fn aad(&self, head: &[u8], view: &View) -> Vec<u8> {
-        let site = if mutants::on(Mutant::SiteCookieOpensOtherHost) { "" } else { self.site.as_str() };
-        let state = self.state.filter(|_| !mutants::on(Mutant::SiteCodeUnbound)).unwrap_or_default();
+        let site = mutate!(SiteCookieOpensOtherHost, self.site.as_str(), { "" });
+        let state = mutate!(SiteCodeUnbound, self.state, { None }).unwrap_or_default();
         [head, view.config.cluster.as_bytes(), self.app.as_bytes(), site.as_bytes(), state.as_bytes()].join(&0)
     }
 }
@@ -182,7 +182,7 @@ impl SiteSession {
         };
         let plaintext = on.crypto.aead.open(key.session(), nonce, &binding.aad(head, view), sealed);
         let opened = plaintext.and_then(|plaintext| SiteSession::decode(&plaintext)).ok_or_else(invalid)?;
-        let is_late = binding.state.is_some() && !opened.is_recent(on) && !mutants::on(Mutant::SiteCodeNeverExpires);
+        let is_late = trigger(Mutant::SiteCodeNeverExpires, binding.state.is_some() && !opened.is_recent(on));
         if is_late { Err(invalid().into()) } else { Ok(opened) }
     }
 
@@ -217,8 +217,8 @@ impl SiteSession {
         let verdict = match self.session.may_use(view, app) {
             _ if view.get::<Sub>(user) != Some(&self.session.sub) => Err(SiteSessionFault::Invalid),
             Err(DenialReason::Unknown | DenialReason::Disabled) => Err(SiteSessionFault::Invalid),
-            Err(_) if !mutants::on(Mutant::SiteRuleUnchecked) => Err(SiteSessionFault::Denied),
-            Ok(()) | Err(_) => Ok(()),
+            Err(_) => enforce(Mutant::SiteRuleUnchecked, Err(SiteSessionFault::Denied)),
+            Ok(()) => Ok(()),
         };
         verdict.map_err(|fault| match self.is_recent(on) {
             true => EarlyExit::Missing(view.newer_use(user, app), fault),

@@ -9,7 +9,7 @@ use super::jwt::unsigned;
 use super::rp_logout::app_sid;
 use super::{client_alg, pairwise, signer_for};
 use crate::login::Session;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Change, Context, Outcome, Question, UrlSource, Work};
 use crate::state::{Client, CutoffSubject, JwsSigner, SessionClients, Sub, View, status};
 use crate::time::Wall;
@@ -42,7 +42,7 @@ impl Question for NotifyApps {
         for (app, is_notified) in clients.apps.iter_mut().filter(|(_, is_notified)| !**is_notified) {
             let client = on.state.get::<Client>(app);
             let address = client.and_then(|client| client.backchannel_logout_uri.clone());
-            let address = address.filter(|_| !mutants::on(Mutant::VisitedAppUntold));
+            let address = mutate!(VisitedAppUntold, address, { None });
             let confirmed = match address {
                 // An app without a logout address, or one that was deleted, needs no token. If this node does not know
                 // the app yet, another node notifies the app, or this one does so later.
@@ -98,7 +98,7 @@ pub(super) fn remember_client(view: &View, session: &Session, id: &str, client: 
     client.backchannel_logout_uri.as_ref()?;
     if view
         .session_clients(session.sid)
-        .is_some_and(|clients| clients.apps.contains_key(id) || mutants::on(Mutant::SecondAppUntold))
+        .is_some_and(|clients| enforce(Mutant::SecondAppUntold, clients.apps.contains_key(id)))
     {
         return None;
     }

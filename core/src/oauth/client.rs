@@ -18,7 +18,7 @@ use super::replay::ReplayCheck;
 use super::sealed::DecryptCache;
 use super::{Form, OAuthError, form};
 use crate::config::MAX_ID_BYTES;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::request::{Context, EarlyExit};
 use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
@@ -200,7 +200,7 @@ pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8;
     let former = registered.and_then(|secret| secret.former.as_ref());
     let (former, until) = former.map_or((&placeholder.0, placeholder.1), |former| (&former.hash, former.until));
     current.ct_eq(presented)
-        | (former.ct_eq(presented) & Choice::from(u8::from(now < until || mutants::on(Mutant::OldSecretKept))))
+        | (former.ct_eq(presented) & Choice::from(u8::from(enforce(Mutant::OldSecretKept, now < until))))
 }
 
 /// The error for every authentication failure. Like the response time, its text must not reveal the cause.

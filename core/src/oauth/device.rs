@@ -18,7 +18,7 @@ use super::{ClientRequest, OAuthError, backchannel_logout};
 use crate::codec;
 use crate::config::MAX_USER_CODES;
 use crate::login::Session;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
     Client, CutoffSubject, DataKey, DeviceRequest, EntryId, EntryKind, MAX_ENTRY_BYTES, Scope, UserCode,
@@ -265,7 +265,7 @@ impl Decision for AnswerDevice {
         let sign_in = SignIn { expires, ..SignIn::new(on, &self.session, &self.client, String::new()) };
         let allowed = DeviceApproval { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
         let allowed = codec::to_cbor(&allowed);
-        let answer = match self.allows || mutants::on(Mutant::RefusedDeviceServed) {
+        let answer = match enforce(Mutant::RefusedDeviceServed, self.allows) {
             true => DeviceRequest::Allowed(pending.request, &allowed),
             false => DeviceRequest::Denied,
         };

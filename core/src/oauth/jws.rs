@@ -11,7 +11,7 @@ use super::jwt::{self, MAX_MAPPED_TOKEN_BYTES};
 use super::verify::{TokenError, is_retired};
 use crate::crypto::JwsAlgorithm;
 use crate::keys::thumbprint;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::Context;
 use crate::state::{Client, JwsSigner, View};
 use crate::time::Wall;
@@ -90,12 +90,10 @@ impl View {
 pub(super) fn verify_hint(on: &Context<'_>, token: &str) -> Result<Value, TokenError> {
     let (view, now) = (on.state, on.now.wall);
     let error = match view.verify_jws("JWT", token, now) {
-        Err(error @ (TokenError::RetiredKey | TokenError::UnknownKey(_)))
-            if !mutants::on(Mutant::RetiredKeyHintRejected) =>
-        {
-            error
+        Err(error @ (TokenError::RetiredKey | TokenError::UnknownKey(_))) => {
+            mutate!(RetiredKeyHintRejected, error, { return Err(error) })
         }
-        Err(error @ TokenError::WithdrawnKey) if mutants::on(Mutant::WithdrawnKeyHintTrusted) => error,
+        Err(error @ TokenError::WithdrawnKey) => mutate!(WithdrawnKeyHintTrusted, return Err(error), { error }),
         verdict => return verdict,
     };
     let ParsedJwt { algorithm, kid, claims, signed, signature } =

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::crypto::{JwsAlgorithm, Signature, SigningKey};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// The most bytes of an access token of an app without claim mappings.
 pub const MAX_TOKEN_BYTES: usize = 8 << 10;
@@ -212,7 +212,7 @@ pub(super) fn decode_exact<const N: usize>(encoded: &str) -> Option<[u8; N]> {
 fn kid(header: &str) -> Option<String> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
     let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
-    let known = alg == ALGORITHM || alg == "none" && mutants::on(Mutant::AlgNoneAccepted);
+    let known = mutate!(AlgNoneAccepted, alg == ALGORITHM, { alg == ALGORITHM || alg == "none" });
     (typ == TYPE && known && is_kid(kid)).then(|| kid.to_owned())
 }
 

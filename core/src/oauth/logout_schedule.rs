@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::View;
 use crate::time::Tick;
 
@@ -47,9 +47,9 @@ impl LogoutSchedule {
     /// Sets the sessions whose apps still need a logout token. New sessions are tried from `first` on.
     fn update(&mut self, pending: &[[u8; 16]], first: Tick) {
         self.0.retain(|sid, _| pending.contains(sid));
-        if mutants::on(Mutant::LogoutRetryPostponed) {
+        mutate!(LogoutRetryPostponed, {
             self.0.values_mut().for_each(|session| session.due = session.due.after(Self::SCAN_INTERVAL));
-        }
+        });
         for sid in pending {
             self.0.entry(*sid).or_insert(LogoutRetry { due: first, failures: 0 });
         }

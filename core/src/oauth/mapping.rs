@@ -10,7 +10,7 @@ use super::AccessTokenClaims;
 use super::claims::for_access_token;
 use super::keycloak::roles::{self, Role};
 use super::keycloak::tokens;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, GROUP_NAME, GROUP_PATH, INHERITED_GROUPS, SERVICE_GROUPS};
 use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved};
 use crate::state::{
@@ -78,7 +78,7 @@ impl<'a> Mapper<'a> {
                 visible.extend(listed);
             }
         }
-        if let Some(visible) = visible.filter(|_| !mutants::on(Mutant::MappedRolesUnfiltered)) {
+        if let Some(visible) = mutate!(MappedRolesUnfiltered, visible, { None }) {
             roles.retain(|role| roles::is_listed(&visible, *role));
         }
         Some(Mapper { view, id, app, account, attributes, scopes, roles, profile: OnceCell::new() })

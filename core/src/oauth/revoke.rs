@@ -6,7 +6,7 @@ use super::mcp::authenticate_for_tokens;
 use super::token_user::decrypt_user;
 use super::verify::{PresentedToken, SignatureCache, TokenError, verify};
 use super::{ClientRequest, OAuthError, password_login};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Outcome, Question};
 use crate::state::{CutoffSubject, DataKey, MissingData, WriteKind};
 
@@ -62,8 +62,8 @@ impl Revoke {
                 };
                 done(vec![Change::Void { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
             }
-            Err(TokenError::UnknownKey(kid)) if !mutants::on(Mutant::UnknownKeyRevoked) => {
-                unknown(DataKey::TokenKey(kid))
+            Err(TokenError::UnknownKey(kid)) => {
+                mutate!(UnknownKeyRevoked, unknown(DataKey::TokenKey(kid)), { done(Vec::new()) })
             }
             Err(_) => done(Vec::new()),
         }

@@ -15,7 +15,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::login::encrypted as hidden;
 pub(super) use crate::login::encrypted::DecryptError;
 use crate::login::encrypted::Encryptor;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::request::Context;
 use crate::state::{DataKey, Signer, TokenKey};
 
@@ -175,9 +175,7 @@ impl DecryptCache {
         let key = view.token_keys.get(kid.as_str());
         let is_inactive = key.is_none_or(|key| is_retired(view, key.published.stage, on.now.wall));
         match key {
-            _ if view.key_is_withdrawn(kid) && !mutants::on(Mutant::WithdrawnKeyRefreshes) => {
-                Err(DecryptError::Invalid)
-            }
+            _ if trigger(Mutant::WithdrawnKeyRefreshes, view.key_is_withdrawn(kid)) => Err(DecryptError::Invalid),
             _ if is_inactive && is_authentic(&value) => Ok(value),
             None => Err(DecryptError::Missing(DataKey::TokenKey(kid.clone()))),
             Some(key) if !is_inactive && self.is_signed(on, purpose, key) => Ok(value),

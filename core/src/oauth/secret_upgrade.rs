@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::client::{ClientRequest, secret_matches};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, Outcome, Question, Work};
 use crate::state::{ClientSecret, CollectionValue, ImportedSecret, View};
 use crate::time::Wall;
@@ -58,11 +58,11 @@ impl Question for UpgradeSecret {
             return Outcome::Work(Work::VerifyPassword { password: self.secret.clone(), hash: hash.to_owned() });
         };
         let (id, digest) = (self.id.as_str(), Sha256::digest(self.secret.as_bytes()).into());
-        let change = if mutants::on(Mutant::UpgradeRewritesSecret) {
-            Change::put(id, &ClientSecret { current: digest, former: None, registration: None, creation: None })
-        } else {
-            Change::put(id, &ImportedSecret { reference, foreign: None, upgraded: Some(digest) })
-        };
+        let change = mutate!(
+            UpgradeRewritesSecret,
+            Change::put(id, &ImportedSecret { reference, foreign: None, upgraded: Some(digest) }),
+            { Change::put(id, &ClientSecret { current: digest, former: None, registration: None, creation: None }) }
+        );
         match change {
             Ok(change) if matches => Outcome::Done { answer: true, changes: vec![change] },
             _ => Outcome::answer(false),

@@ -4,10 +4,10 @@
 use std::sync::OnceLock;
 
 use super::jwt::{self, AccessTokenClaims, UnverifiedToken};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::state::{
     CredentialKind, CutoffSubject, EntryId, KeyStage, KnownCutoffs, Rejection, Requirements, Revocable, Validity,
-    View, enforce,
+    View,
 };
 use crate::time::Wall;
 
@@ -96,8 +96,9 @@ impl<'a> PresentedToken<'a> {
         if is_retired(view, key.published.stage, now) {
             return Err(TokenError::RetiredKey);
         }
-        let unsigned = mutants::on(Mutant::AlgNoneAccepted) && *signature == [0; 64];
-        if !unsigned && !*proof.0.get_or_init(|| key.verify(*algorithm, signed, signature)) {
+        let is_signed = || *proof.0.get_or_init(|| key.verify(*algorithm, signed, signature));
+        let is_authentic = mutate!(AlgNoneAccepted, is_signed(), { *signature == [0; 64] || is_signed() });
+        if !is_authentic {
             return Err(TokenError::BadSignature);
         }
         view.recorded_validity(self, now).map_err(|rejection| match rejection {
@@ -143,16 +144,15 @@ pub(super) fn is_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
 }
 
 fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wall) -> Result<(), TokenError> {
-    if *claims.cluster_issuer.as_ref().unwrap_or(&claims.iss) != view.config.issuer
-        && !mutants::on(Mutant::IssuerUnchecked)
+    if trigger(Mutant::IssuerUnchecked, *claims.cluster_issuer.as_ref().unwrap_or(&claims.iss) != view.config.issuer)
     {
         return Err(TokenError::ForeignIssuer);
     }
     let skew = view.config.gossip.max_clock_drift;
-    if view.has_expired(expires, if mutants::on(Mutant::ExpiryWithLeeway) { now.before(skew) } else { now }) {
+    if view.has_expired(expires, mutate!(ExpiryWithLeeway, now, { now.before(skew) })) {
         return Err(TokenError::Expired);
     }
-    let horizon = if mutants::on(Mutant::SkewForgotten) { now } else { now.after(skew) };
+    let horizon = mutate!(SkewForgotten, now.after(skew), { now });
     let begins = claims.iat.max(claims.nbf.unwrap_or(0));
     if Wall::from_seconds(begins) > horizon || begins > claims.exp {
         return Err(TokenError::NotYetValid);

@@ -10,7 +10,7 @@ use crate::config::CLAIM_TIMEOUT;
 use crate::crdt::NodeId;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, WorkResult};
 use crate::state::{Capability, ClaimStatus, CodeClaim, GrantId, Sub};
 use crate::wire::claim;
@@ -25,8 +25,7 @@ impl Replica {
         let reply = match request {
             ArbiterRequest::Choose { user, ttl } => self.choose_arbiter(user, ttl),
             ArbiterRequest::Claim { arbiter, claim } if NodeId(arbiter) == self.keys.node() => {
-                let is_skipped = mutants::on(Mutant::IssuerSkipsClaim);
-                let status = if is_skipped { ClaimStatus::Granted } else { self.open_codes.claim(&claim, now) };
+                let status = mutate!(IssuerSkipsClaim, self.open_codes.claim(&claim, now), { ClaimStatus::Granted });
                 Some(ArbiterReply::Claimed(status))
             }
             ArbiterRequest::Claim { .. } if self.forwarded_claims.is_full() => None,
@@ -58,8 +57,8 @@ impl Replica {
         let (peers, now) = (&self.gossip.peers, self.clock.tick());
         let members = peers.len() + 1;
         let reached = peers.values().filter(|peer| peer.is_responsive(CLAIM_TIMEOUT / 2, now)).count() + 1;
-        let is_large = members >= MIN_MEMBERS_FOR_MAJORITY || mutants::on(Mutant::TwoNodesUseMajority);
-        is_large && (reached * 2 > members || mutants::on(Mutant::MinorityUsesMajority))
+        let is_large = enforce(Mutant::TwoNodesUseMajority, members >= MIN_MEMBERS_FOR_MAJORITY);
+        is_large && enforce(Mutant::MinorityUsesMajority, reached * 2 > members)
     }
 
     fn resume(&mut self, call: CallId, mut pending: OpenQuestion, reply: ArbiterReply) {

@@ -10,7 +10,7 @@ use crate::config::{CUTOFF_TTL, Config, MAX_ADDRESS_BYTES, MAX_ID_BYTES};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::Crypto;
 use crate::envelope::{Cms, Envelope};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::EntryKind;
 use crate::time::{Now, Wall};
 
@@ -54,9 +54,11 @@ pub(super) fn start_of(incarnation: Incarnation) -> Wall {
 /// An incarnation greater than every one that this node, its disk and its peers know, with a random tail so that two clones
 /// that boot in one millisecond differ.
 pub(super) fn fresh_incarnation(known: Incarnation, now: Wall, crypto: &Crypto) -> Incarnation {
-    if mutants::on(Mutant::IncarnationKept) && known.0 > 0 {
-        return known;
-    }
+    mutate!(IncarnationKept, {
+        if known.0 > 0 {
+            return known;
+        }
+    });
     let tail = u64::from(u32::from_be_bytes(*crypto.bytes::<4>())) & ((1 << RANDOM_BITS) - 1);
     const HEAD_MAX: u64 = u64::MAX >> RANDOM_BITS;
     let head = (known.0 >> RANDOM_BITS).saturating_add(1).max(now.0).min(HEAD_MAX);

@@ -7,7 +7,7 @@ use super::parts::Absence;
 use crate::config::MAX_SHORT_STOP;
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::time::Wall;
 
 /// An idle node records that it is running at this interval. It is longer than that of purges, which also do.
@@ -28,9 +28,8 @@ impl Replica {
             _ => (agrees(peer) && !is_stale(peer)) || peer.has_confirmed(self.clock.started_at()),
         };
         // On a slow link, rounds time out although the transfer makes progress.
-        let is_sending = |peer: &Peer| {
-            peer.has_recent_contact(view, self.clock.tick()) && !mutants::on(Mutant::SlowTransferCountsAsDone)
-        };
+        let is_sending =
+            |peer: &Peer| trigger(Mutant::SlowTransferCountsAsDone, peer.has_recent_contact(view, self.clock.tick()));
         let is_exhausted = |peer: &Peer| match agrees(peer) {
             true => is_stale(peer) || !peer.is_reachable(),
             false => !peer.is_reachable() && !is_sending(peer),
@@ -56,7 +55,7 @@ impl Replica {
     pub(super) fn is_absent(&self) -> bool {
         let limit = self.journal.head().config.gossip.max_absence;
         let is_long = self.absence.length(self.clock.now()).is_some_and(|length| length > limit);
-        is_long && !self.gossip.peers.is_empty() && !mutants::on(Mutant::AbsenceIgnored)
+        trigger(Mutant::AbsenceIgnored, is_long && !self.gossip.peers.is_empty())
     }
 
     /// Ends the absence once peers have brought this node up to date.
@@ -85,14 +84,10 @@ impl Replica {
     /// Returns true if this node has caught up after a stop so short that waiting for its unreachable peers would cost
     /// more than it protects.
     pub(super) fn is_back_from_short_stop(&self) -> bool {
+        let has_contact = |peer: &Peer| peer.is_reachable() || peer.answers() || peer.has_sent_message();
         self.absence.length(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
             && self.journal.head().is_caught_up
-            && !self
-                .gossip
-                .peers
-                .values()
-                .any(|peer| peer.is_reachable() || peer.answers() || peer.has_sent_message())
-            && !mutants::on(Mutant::ShortStopWaits)
+            && trigger(Mutant::ShortStopWaits, !self.gossip.peers.values().any(has_contact))
     }
 
     /// The time from which the next process measures its absence, so that a wait survives restarts.

@@ -9,7 +9,7 @@ use super::parts::{MAX_ENTRY_AHEAD, is_confirmed};
 use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::Revocation;
 use crate::time::{Now, Wall};
 
@@ -31,7 +31,7 @@ impl Replica {
 
     /// Returns true if only a clock that was ahead can have purged up to `mark`.
     pub(super) fn is_premature(&self, mark: Wall) -> bool {
-        mark > self.clock.wall().after(self.max_drift() * 2) && !mutants::on(Mutant::PurgeMarkUnchecked)
+        trigger(Mutant::PurgeMarkUnchecked, mark > self.clock.wall().after(self.max_drift() * 2))
     }
 
     /// Updates the doubts about the clock, and repairs the state when they end.
@@ -75,12 +75,12 @@ impl Replica {
             self.fall_behind(); // Entries below the mark were refused when peers sent them.
         }
         let correction = self.clock.take_correction();
-        if correction.forward > self.max_drift() && !mutants::on(Mutant::SlowClockShortensCutoffs) {
+        if trigger(Mutant::SlowClockShortensCutoffs, correction.forward > self.max_drift()) {
             self.extend_own_cutoffs(correction.forward);
         }
         // Peers that shared the fast clock reject this incarnation's earlier timestamps as possible replays.
         let may_look_replayed = correction.back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
-        if may_look_replayed && !mutants::on(Mutant::ReplayFloorStaysAhead) {
+        if trigger(Mutant::ReplayFloorStaysAhead, may_look_replayed) {
             let next = fresh_incarnation(self.journal.replica_id().incarnation, self.clock.wall(), &self.crypto);
             self.continue_as(next);
         }
@@ -128,8 +128,8 @@ impl Replica {
     fn correct_boot_time(&mut self) {
         let booted = self.clock.wall().before(self.clock.tick().since(self.clock.started_at()));
         let head = self.journal.head();
-        if booted.after(head.config.gossip.max_clock_drift) >= head.booted || mutants::on(Mutant::BootTimeUncorrected)
-        {
+        mutate!(BootTimeUncorrected, { return });
+        if booted.after(head.config.gossip.max_clock_drift) >= head.booted {
             return;
         }
         if self.clock.is_proven() && self.gossip.peers.values().any(Peer::confirms_clock) {

@@ -8,7 +8,7 @@ use super::Replica;
 use crate::config::CUTOFF_TTL;
 use crate::crdt::{Entry, Hlc, NodeId};
 use crate::gossip::Peer;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{CutoffVector, EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR};
 use crate::time::Wall;
 
@@ -30,7 +30,7 @@ impl Replica {
     pub(super) fn renew_unreplicated_cutoffs(&mut self) {
         let (view, now) = (self.journal.head(), self.clock.wall());
         let oldest = view.pinned.keys().filter_map(|node| Some(view.nodes.get(node)?.signed)).min();
-        let Some(oldest) = oldest.filter(|_| !mutants::on(Mutant::CutoffExpiresDuringPartition)) else { return };
+        let Some(oldest) = mutate!(CutoffExpiresDuringPartition, oldest, { None }) else { return };
         let since = oldest.before(self.max_drift() * 2);
         self.extend_cutoffs(|names, expiry| {
             // Peers may have purged an expired cutoff, and have issued credentials that do not list it.
@@ -52,9 +52,7 @@ impl Replica {
         let needed = last_issue.map(|at| at.min(now).after(CUTOFF_TTL));
         // Purging waits for the same margin.
         let is_late = |needed: &Wall| *needed > expiry.after(self.max_drift() * 2);
-        needed
-            .filter(|needed| is_late(needed) && !mutants::on(Mutant::CutoffExpiresDuringPartition))
-            .unwrap_or(expiry)
+        needed.filter(|needed| trigger(Mutant::CutoffExpiresDuringPartition, is_late(needed))).unwrap_or(expiry)
     }
 
     /// Purges the expired cutoffs that a peer has purged, before its changes are merged. The credentials that were issued
@@ -64,7 +62,7 @@ impl Replica {
         let (mark, entries) = (mark.min(self.purge_horizon()), &self.journal.head().entries);
         let is_due = mark > entries.mark() && entries.range(all_cutoffs()).any(|(_, expiry)| expiry <= mark);
         let may_purge = !self.clock.is_doubtful() && !self.journal.has_failed();
-        if is_due && may_purge && !mutants::on(Mutant::ExpiredCutoffReturns) {
+        if trigger(Mutant::ExpiredCutoffReturns, is_due && may_purge) {
             self.sweep_credentials();
             self.journal.purge_entries(mark);
         }

@@ -9,7 +9,7 @@ use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::{Capability, NodeRecord};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
@@ -284,7 +284,7 @@ impl Replica {
             let peer = replica.gossip.peers.get_mut(&node)?;
             peer.compare(local, comparison);
             peer.urgent |= peer.needs_another_round(&flight, local.view, local.record_digest, eager);
-            Some(peer.has_sent_all(local.view) || mutants::on(Mutant::PartCountsAsAnswer))
+            Some(enforce(Mutant::PartCountsAsAnswer, peer.has_sent_all(local.view)))
         });
         self.after_comparison(node);
         if is_complete == Some(true) {
@@ -295,7 +295,7 @@ impl Replica {
 
     fn after_comparison(&mut self, node: NodeId) {
         let diverged = self.gossip.peers.get(&node).is_some_and(Peer::has_diverged);
-        if diverged && !mutants::on(Mutant::AlarmSilent) && self.gossip.stats.alarms.insert(node) {
+        if trigger(Mutant::AlarmSilent, diverged) && self.gossip.stats.alarms.insert(node) {
             self.gossip.stats.divergences += 1;
             self.note(Fact::Diverged { with: node });
         } else if !diverged {

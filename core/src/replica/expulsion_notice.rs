@@ -9,7 +9,7 @@ use crate::config::MAX_ARRIVALS_PER_FRAME;
 use crate::crdt::NodeId;
 use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{EntryKind, PinnedPeer, StatementKind};
 use crate::wire::message::{self, Message, Nonce, WireEntry};
 
@@ -24,8 +24,8 @@ impl Replica {
     /// membership only because the member that invited them was expelled are notified when they ask, since another
     /// member may already have vouched for them again. A node that is no member itself notifies nobody.
     pub(super) fn notify_expelled(&mut self, ExpelledPeer { peer, to }: ExpelledPeer) {
-        if !self.journal.durable().roster.is_removed(to.node) || !self.speaks() || mutants::on(Mutant::LastWordUnsaid)
-        {
+        mutate!(LastWordUnsaid, { return });
+        if !self.journal.durable().roster.is_removed(to.node) || !self.speaks() {
             return;
         }
         let record = self.journal.durable().nodes.get(&peer.node);
@@ -45,7 +45,7 @@ impl Replica {
         let opened = self.frames.open_from_former_member(bytes, view, was_notified, self.clock.wall());
         let Some((record, packet)) = opened else { return false };
         let frame = self.expulsion_notice(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
-        let Some(frame) = frame.filter(|_| !mutants::on(Mutant::LastWordUnsaid)) else { return false };
+        let Some(frame) = mutate!(LastWordUnsaid, frame, { None }) else { return false };
         self.members.note_notified(record.node, now);
         self.out.push(Effect::Reply { call, outcome: Ok(frame) });
         true

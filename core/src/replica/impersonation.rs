@@ -5,7 +5,7 @@
 use super::parts::DeferredEffect;
 use super::{Fact, Replica};
 use crate::crdt::{Delta, MAX_SEQ, NodeId, ReplicaId};
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, Statement, Value};
 use crate::time::Wall;
 
@@ -22,14 +22,16 @@ impl Replica {
             let is_foreign = self.is_of_this_process(replica) || unknown.any(|op| self.is_since_start(op.hlc.wall()));
             if is_foreign {
                 self.report_impersonation(from, "changes");
-            } else if !mutants::on(Mutant::ImpostorUnheard) {
-                let ops = if seq == MAX_SEQ { 1 } else { seq - local.get(replica) };
-                // The gap of a marked database was recorded at boot.
-                if self.gossip.stats.restored_ops == 0 && self.recovery.mark().is_none() {
-                    self.record_audit_gap("detect_rollback");
-                }
-                self.gossip.stats.restored_ops += ops;
-                self.journal.defer(DeferredEffect::Note(Fact::Restored { from, ops }));
+            } else {
+                perform!(ImpostorUnheard, {
+                    let ops = if seq == MAX_SEQ { 1 } else { seq - local.get(replica) };
+                    // The gap of a marked database was recorded at boot.
+                    if self.gossip.stats.restored_ops == 0 && self.recovery.mark().is_none() {
+                        self.record_audit_gap("detect_rollback");
+                    }
+                    self.gossip.stats.restored_ops += ops;
+                    self.journal.defer(DeferredEffect::Note(Fact::Restored { from, ops }));
+                });
             }
             // A mark that closes a later incarnation than the present one would make all that this node writes from now on look seen.
             if replica.incarnation >= self.journal.head().identity.incarnation {
@@ -66,10 +68,10 @@ impl Replica {
     }
 
     pub(super) fn report_impersonation(&mut self, from: NodeId, what: &'static str) {
-        if !mutants::on(Mutant::ImpostorUnheard) {
+        perform!(ImpostorUnheard, {
             self.gossip.stats.impersonations += 1;
             self.journal.defer(DeferredEffect::Note(Fact::Impersonated { from, what }));
-        }
+        });
     }
 
     fn is_of_this_process(&self, replica: ReplicaId) -> bool {

@@ -5,7 +5,7 @@ use super::{Replica, Table};
 use crate::admin::import_users;
 use crate::config::StaticUser;
 use crate::crdt::Hlc;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::request::Change;
 use crate::state::{CollectionValue, Sub, UsersFileMarker};
 use crate::wire::imports;
@@ -88,7 +88,7 @@ impl Replica {
 
     /// For a user who already exists, an import writes only the origin, so the import record does not prevent it.
     fn is_importable(&self, user: &StaticUser) -> bool {
-        let is_recorded = self.recovery.imported().contains(&user.name) && !mutants::on(Mutant::UsersFileReimported);
+        let is_recorded = trigger(Mutant::UsersFileReimported, self.recovery.imported().contains(&user.name));
         let view = self.journal.head();
         view.get::<UsersFileMarker>(&user.name).is_none() && (!is_recorded || view.namesake(&user.name).is_some())
     }

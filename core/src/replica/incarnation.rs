@@ -18,7 +18,7 @@ use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId,
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
 use crate::gossip::Gossip;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
     Identity, NodeRecord, PinnedPeer, Readiness, RecoveryMark, SettingsIndex, UserNameIndex, View, WrappingKeys,
 };
@@ -104,9 +104,9 @@ impl Replica {
         };
         replica.begin_roster();
         replica.recover_secrets(&secrets);
-        if !mutants::on(Mutant::UndurableViewPublished) {
+        perform!(UndurableViewPublished, {
             replica.journal.publish_loaded_keys();
-        }
+        });
         replica
     }
 
@@ -163,7 +163,7 @@ impl Replica {
     /// boots, so the replica continues under a greater incarnation. The second time, another process must be running
     /// with the same identity, so the replica stops.
     pub(super) fn on_superseded(&mut self, by: Incarnation) {
-        let stops = self.members.note_superseded() && !mutants::on(Mutant::CloneGoesOn);
+        let stops = trigger(Mutant::CloneGoesOn, self.members.note_superseded());
         self.note(Fact::Superseded { by, stops });
         if stops {
             self.write_failed("another process is running with this node's identity");
@@ -286,7 +286,7 @@ impl Replica {
     /// are checked only if they have changed since the last time, or if empty cells were merged.
     fn purge_tombstones(&mut self) {
         let has_empty = self.journal.head().cells.live_len() < self.journal.head().cells.len();
-        if !has_empty || mutants::on(Mutant::TombstonesKept) {
+        if !trigger(Mutant::TombstonesKept, has_empty) {
             return;
         }
         let horizon = self.clock.wall().before(self.journal.head().config.gossip.remove_horizon);
@@ -300,9 +300,7 @@ impl Replica {
     /// The ops that this replica and all of its peers are known to have, or `None` while some peer has never sent its
     /// vector.
     pub(super) fn stable_vector(&self) -> Option<VersionVector> {
-        if mutants::on(Mutant::TombstonesDroppedEarly) {
-            return Some(self.journal.head().cells.vector().clone());
-        }
+        mutate!(TombstonesDroppedEarly, { return Some(self.journal.head().cells.vector().clone()) });
         let mut vector = self.journal.head().cells.vector().clone();
         for peer in self.gossip.peers.values() {
             vector.meet(peer.vector()?);

@@ -9,7 +9,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::gossip::Peer;
 use crate::keys::MAX_ACCESS_TTL;
 use crate::keys::signing::{KeyStep, OwnKey};
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::state::{NodeRecord, WrappingKeyId};
 use crate::time::Wall;
 
@@ -44,9 +44,9 @@ impl Replica {
     /// Retires and forgets the keys that another incarnation of this node had retired or forgotten.
     pub(super) fn follow_other_incarnation(&mut self, record: &NodeRecord) {
         let steps = self.signing.reconcile(record, self.last_token_expiry());
-        if !mutants::on(Mutant::RetiredKeyRevived) {
+        perform!(RetiredKeyRevived, {
             self.apply_key_steps(steps);
-        }
+        });
     }
 
     /// Publishes the keys of this node's former incarnations again, as retiring, until their last token has expired.

@@ -12,7 +12,7 @@ use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{PublicPoint, Signature};
 use crate::fault::Reject;
 use crate::gossip::{Peer, ReceivedDelta};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant, enforce, mutate};
 use crate::request::{Change, Revocation};
 use crate::state::{CellId, EntryId, NodeRecord, Value, View};
 use crate::wire::mark::Mark;
@@ -67,8 +67,9 @@ impl Replica {
 
     fn merge_record(&mut self, record: Arc<NodeRecord>) {
         match self.journal.head().nodes.get(&record.node) {
-            Some(known) if known.version > record.version && mutants::on(Mutant::OlderRecordWins) => {}
-            Some(known) if known.version >= record.version => {
+            Some(known)
+                if mutate!(OlderRecordWins, known.version >= record.version, { known.version == record.version }) =>
+            {
                 return self.journal.keep_former(record, self.clock.wall());
             }
             Some(_) => {}
@@ -171,7 +172,7 @@ impl Replica {
         // A timestamp from too far in the future must not advance this node's hybrid clock.
         let latest = ops.map(|op| op.hlc).filter(|hlc| hlc.wall() <= until).max();
         let (full, sender) = (delta.full, delta.vector.clone());
-        let part = mutants::on(Mutant::PartsAsTheyCome) && self.gossip.peers.get(&from).is_some_and(Peer::is_staging);
+        let part = mutate!(PartsAsTheyCome, false, { self.gossip.peers.get(&from).is_some_and(Peer::is_staging) });
         let merge = || self.journal.merge(delta);
         let changes = mutants::beside(Mutant::VectorHeldBack, part, merge)?;
         if let Some(latest) = latest {
@@ -230,7 +231,7 @@ impl Replica {
             let mark = offered.remove(&replica).filter(|mark| mark.seq >= seq).ok_or(Reject::Forged)?;
             let point = self.author_key(replica.node, received).ok_or(Reject::Forged)?;
             let key = self.frames.verifier(replica.node, &point).ok_or(Reject::Forged)?;
-            if !mark.verify(&*key, self.frames.cluster()) && !mutants::on(Mutant::MarksUnverified) {
+            if !enforce(Mutant::MarksUnverified, mark.verify(&*key, self.frames.cluster())) {
                 return Err(Reject::Forged);
             }
             verified_marks.push(mark);

@@ -8,7 +8,7 @@ use super::requests::OpenQuestion;
 use super::{CallId, Replica};
 use crate::config::PULL_PEERS;
 use crate::crdt::{Hlc, NodeId};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{DataKey, LookupQuorum, MissingData};
 
 impl Replica {
@@ -49,7 +49,7 @@ impl Replica {
 
     /// Returns true if a peer has announced changes that are missing here, and may still send them.
     pub(super) fn awaits_changes_of(&self, node: NodeId) -> bool {
-        let peer = self.gossip.peers.get(&node).filter(|_| !mutants::on(Mutant::PartCountsAsAnswer));
+        let peer = mutate!(PartCountsAsAnswer, self.gossip.peers.get(&node), { None });
         peer.is_some_and(|peer| peer.has_pending_changes(self.journal.durable(), self.clock.tick()))
     }
 
@@ -83,8 +83,12 @@ impl Replica {
         for pull in self.questions.take_due_pulls(now) {
             match pull.result(&self.newest(), now) {
                 None => self.questions.requeue_pull(pull),
-                Some(result) if result != PullResult::Newer && mutants::on(Mutant::CallerForgotten) => {}
                 Some(result) => {
+                    mutate!(CallerForgotten, {
+                        if result != PullResult::Newer {
+                            continue;
+                        }
+                    });
                     if result == PullResult::NotFound {
                         self.questions.cache_miss(pull.wanted.clone(), now);
                     }

@@ -5,7 +5,7 @@ use super::parts::ClockDoubts;
 use super::{Fact, Replica};
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::state::{Readiness, RoleGroupConflict};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
@@ -213,7 +213,7 @@ impl Replica {
             wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
             behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
             unconfirmed: self.is_recovering(),
-            not_a_member: self.is_removed() && !mutants::on(Mutant::OutStaysReady),
+            not_a_member: trigger(Mutant::OutStaysReady, self.is_removed()),
             rejected_by_peers: self.is_rejected_by_peers(),
             secret_mismatch: self.has_secret_mismatch(),
             // Clocks and a restore have their own reasons and alarms.

@@ -4,7 +4,7 @@
 use super::parts::{DeferredEffect, RestoredKeys};
 use super::{Fact, Replica};
 use crate::gossip::Peer;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{mutate, perform};
 use crate::request::{Change, Revocation};
 use crate::state::{Capability, CellId, CutoffSubject, RecoveryMark, status};
 use crate::time::Wall;
@@ -76,13 +76,13 @@ impl Replica {
             self.journal.rewrite_record(0);
             self.journal.defer(DeferredEffect::Note(Fact::Confirmed { by }));
         }
-        let view = self.journal.head();
-        let is_trusted = match self.supports_recovery() {
-            true if mutants::on(Mutant::UsersFileReimported)
-                && !self.gossip.peers.values().any(Peer::is_reachable) =>
-            {
+        mutate!(UsersFileReimported, {
+            if self.supports_recovery() && !self.gossip.peers.values().any(Peer::is_reachable) {
                 return self.import_users_file();
             }
+        });
+        let view = self.journal.head();
+        let is_trusted = match self.supports_recovery() {
             true => self.recovery.mark().is_none() && (peer.is_some() || view.pinned.is_empty()),
             false => view.is_caught_up,
         };
@@ -99,10 +99,10 @@ impl Replica {
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
         self.revoke(Revocation::Database, now);
-        if !mutants::on(Mutant::AcceptKeepsKeys) {
+        perform!(AcceptKeepsKeys, {
             self.withdraw_signing_keys(&RestoredKeys::of(self.journal.head()));
             self.replace_wrapping_keys();
-        }
+        });
         self.replicate_import_record();
         self.import_users_file();
         self.journal.rewrite_record(0);

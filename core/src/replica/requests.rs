@@ -10,7 +10,7 @@ use super::{CallId, Effect, Fact, Replica};
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::login::CredentialNotice;
 use crate::login::exposure::{Channel, end_acceptances};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::request::{
     Actor, AnyAnswer, AnyQuestion, Change, Context, Outcome, RequiredAcks, Unavailable, Work, WorkResult,
     WorkResults, WriteConcern,
@@ -165,7 +165,7 @@ impl Replica {
     ) {
         match found {
             PullResult::Newer => self.decide(call, pending),
-            PullResult::Inconclusive if wanted.quorum != LookupQuorum::None && !mutants::on(Mutant::UnheardIsNo) => {
+            PullResult::Inconclusive if trigger(Mutant::UnheardIsNo, wanted.quorum != LookupQuorum::None) => {
                 self.answer(call, Err(Unavailable::Unheard), Default::default());
             }
             PullResult::NotFound | PullResult::Inconclusive => {
@@ -220,9 +220,11 @@ impl Replica {
         if is_audited {
             self.audit_change(pending, &basis, draft);
         }
-        let skips_wait = mutants::on(Mutant::ReadsDoNotWait) && !basis.changed();
+        let is_read = !basis.changed();
         let held = DeferredEffect::Answer { call, answer: Continuation::Answer(answer), concern, basis };
-        if skips_wait { self.release(held) } else { self.journal.defer(held) }
+        mutate!(ReadsDoNotWait, self.journal.defer(held), {
+            if is_read { self.release(held) } else { self.journal.defer(held) }
+        })
     }
 
     /// Adds an audit entry for a caller's change, and logs the change once it is durable.
@@ -231,9 +233,9 @@ impl Replica {
             return;
         }
         let (request, subject) = (draft.action, draft.entry.subject.clone());
-        if !mutants::on(Mutant::TrailForgotten) {
+        perform!(TrailForgotten, {
             self.commit_audit(draft, basis.cells);
-        }
+        });
         self.journal.defer(DeferredEffect::Note(Fact::Changed { actor: pending.actor.clone(), request, subject }));
     }
 

@@ -9,7 +9,7 @@ use super::{Fact, Replica, Table};
 use crate::config::{Config, INVITATION_TTL};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{EntryId, EntryKind, PinnedPeer, Roster, Statement, StatementKind};
 use crate::time::Wall;
 use crate::wire::row;
@@ -90,7 +90,7 @@ pub(super) fn with_cluster_key(
     crypto: &Crypto,
 ) -> Result<Arc<Config>, ClusterKeyError> {
     let key = cluster_key(config.cluster_key.as_ref(), statements, own, crypto)?;
-    if let Some(key) = key.filter(|_| config.cluster_key.is_none() && !mutants::on(Mutant::LostKeyMissed)) {
+    if let Some(key) = key.filter(|_| trigger(Mutant::LostKeyMissed, config.cluster_key.is_none())) {
         Arc::make_mut(&mut config).cluster_key = Some((key, Vec::new()));
     }
     Ok(config)
@@ -170,7 +170,7 @@ impl Replica {
         for (id, _) in before.by_key().filter(|(id, _)| !after.has(*id)) {
             self.journal.put(Table::Pinned, row::statement_key(id), None);
         }
-        let added = after.by_key().filter(|(id, _)| !before.has(*id) && !mutants::on(Mutant::ExpulsionForgotten));
+        let added = after.by_key().filter(|(id, _)| trigger(Mutant::ExpulsionForgotten, !before.has(*id)));
         for (id, statement) in added {
             self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&statement.to_bytes())));
         }
@@ -179,9 +179,7 @@ impl Replica {
     /// Stores the admissions of this node, its pinned peers and their inviters with the pins. After the loss of the database they may be
     /// the only evidence that a pinned peer depends on an inviter, whose expulsion must unpin it.
     fn store_admissions(&mut self) {
-        if mutants::on(Mutant::ExpulsionForgotten) {
-            return;
-        }
+        mutate!(ExpulsionForgotten, { return });
         let (own, roster) = (self.keys.node(), self.journal.head().roster.clone());
         let pinned = self.journal.head().pinned.clone();
         let mut admissions = roster.admissions(|node| node == own || pinned.contains_key(&node));

@@ -11,7 +11,7 @@ use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, perform, trigger};
 use crate::state::{CellId, Value, WrappingKeyId, WrappingKeyMeta};
 use crate::wire::{message, row};
 
@@ -54,10 +54,9 @@ impl Replica {
     pub(super) fn replace_wrapping_keys(&mut self) {
         let former: Vec<WrappingKeyId> = self.journal.head().wrapping_keys().map(|(id, _)| id).collect();
         self.add_wrapping_key(self.crypto.bytes::<32>(), "set");
-        former
-            .into_iter()
-            .filter(|_| !mutants::on(Mutant::FormerWrappingKept))
-            .for_each(|id| self.retire_wrapping_key(id));
+        perform!(FormerWrappingKept, {
+            former.into_iter().for_each(|id| self.retire_wrapping_key(id));
+        });
         self.refresh_wrapping();
     }
 
@@ -94,7 +93,7 @@ impl Replica {
             self.refresh_wrapping(); // The current event has changed which keys are named.
         }
         self.wrapping.expire_fetches(now);
-        if self.wrapping.take_announcement(now) && !mutants::on(Mutant::WrappingKeyUnannounced) {
+        if trigger(Mutant::WrappingKeyUnannounced, self.wrapping.take_announcement(now)) {
             self.journal.rewrite_record_lazily();
         }
         self.choose_sealing();

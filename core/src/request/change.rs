@@ -6,7 +6,7 @@ use super::Refusal;
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{
     CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership, Namespace, ObjectKind,
     Ownership, PinnedPeer, Profile, Statement, StatementKind, Value, View, status,
@@ -142,7 +142,8 @@ impl Change {
     /// Removes the members and aliases that other nodes added while former groups with these keys were being deleted.
     pub(crate) fn clear_former_groups(state: &View, keys: &[&str]) -> Vec<Change> {
         let aliases = keys.iter().flat_map(|key| state.alias_cells(Namespace::Groups, key)).map(Change::Remove);
-        let members = state.memberships_in(keys).filter(|_| !mutants::on(Mutant::FormerMembersReturn));
+        mutate!(FormerMembersReturn, { return aliases.collect() });
+        let members = state.memberships_in(keys);
         aliases.chain(members.map(Change::remove::<Membership>)).collect()
     }
 

@@ -2,7 +2,7 @@
 
 use super::{AuditDetails, Change, Context, Outcome, Question, Refusal, Work};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{LookupQuorum, MissingData, Permission, View, WriteKind};
 
 /// A response with the changes to commit before it is sent, or an early exit. The default type parameters suit
@@ -108,8 +108,9 @@ impl<E> EarlyExit<E> {
     /// Marks the refusal as a failed guess, which counts toward a lockout. It applies even if no peer responds.
     pub(crate) fn into_failed_guess(self) -> EarlyExit<E> {
         match self {
-            EarlyExit::Missing(missing, fault) if !mutants::on(Mutant::WrongGuessUnavailable) => {
-                EarlyExit::Missing(missing.with_quorum(LookupQuorum::None), fault)
+            EarlyExit::Missing(missing, fault) => {
+                let missing = mutate!(WrongGuessUnavailable, missing.with_quorum(LookupQuorum::None), { missing });
+                EarlyExit::Missing(missing, fault)
             }
             other => other,
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::Change;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
     ApiToken, AppPassword, Capability, CellId, Client, CollectionValue, Consent, CutoffSubject, Mark, Namespace,
     NodeInvitation, NodeInviter, View, is_mcp_client_key, name, status,
@@ -56,12 +56,11 @@ impl Change {
         match revocation {
             Revocation::Everything => revoke_everything(&[CutoffSubject::Everybody], state),
             Revocation::Database => revoke_everything(&[CutoffSubject::Everybody, CutoffSubject::Acceptance], state),
-            Revocation::FirstFactor(user) if !mutants::on(Mutant::FirstFactorEndsLinks) => {
+            Revocation::FirstFactor(user) => {
+                mutate!(FirstFactorEndsLinks, { return Change::revoke(Revocation::User(user), state) });
                 revoke_user(Change::CutOffForFirstFactor(CutoffSubject::User(user).entry()), user, state)
             }
-            Revocation::User(user) | Revocation::FirstFactor(user) => {
-                revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state)
-            }
+            Revocation::User(user) => revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state),
             Revocation::Delegations(user, now) => revoke_delegations(user, state, now),
             Revocation::Names(user) => revoke_names(user, state),
             Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
@@ -117,13 +116,11 @@ impl Change {
 
 fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = subjects.iter().copied().map(Change::cut_off).collect();
-    if mutants::on(Mutant::ClusterRevocationExpires) {
-        return changes;
-    }
+    mutate!(ClusterRevocationExpires, { return changes });
     changes.extend(Change::end_all_api_tokens(state));
-    if !mutants::on(Mutant::ConsentRevocationExpires) {
+    perform!(ConsentRevocationExpires, {
         changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
-    }
+    });
     changes.extend(revoke_invitations(state, |_| true));
     changes
 }
@@ -155,7 +152,7 @@ fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
     changes.extend(url.map(|client| Change::cut_off(CutoffSubject::Access { user, client })));
     // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
     let is_unstored = is_mcp_client_key(client) && state.app_for_passwords(client).is_none();
-    if !is_unstored && !mutants::on(Mutant::AccessRevocationExpires) {
+    if trigger(Mutant::AccessRevocationExpires, !is_unstored) {
         changes.extend(Change::end_app_passwords(user, Some(client), state));
     }
     changes
@@ -166,8 +163,10 @@ fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
     for (id, _) in state.active_tokens(now) {
         if !state.token_versions(id).any(|token| token.is_revoked_with(user)) {
             changes.extend(release_token(id, user, state));
-        } else if !mutants::on(Mutant::ApiTokenOutlivesOwner) {
-            changes.extend(revoke_api_token(id, state));
+        } else {
+            perform!(ApiTokenOutlivesOwner, {
+                changes.extend(revoke_api_token(id, state));
+            });
         }
     }
     changes.extend(revoke_invitations(state, |inviter| inviter.account.user == user));
@@ -204,9 +203,9 @@ fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
 
 fn unmarked(state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
-    if !mutants::on(Mutant::OnlyAppPasswordsSwept) {
+    perform!(OnlyAppPasswordsSwept, {
         changes.extend(state.cut_off_consents().map(Change::remove::<Consent>));
         changes.extend(state.cut_off_tokens().flat_map(|id| revoke_api_token(id, state)));
-    }
+    });
     changes
 }

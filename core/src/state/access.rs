@@ -12,7 +12,7 @@ use super::{Client, Collection, CollectionValue, NodeRecord, Sub, View};
 use crate::codec;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::time::Wall;
 
 /// The maximum number of groups in one rule.
@@ -259,7 +259,7 @@ impl View {
         is_member: impl Fn(&str) -> bool,
     ) -> Result<(), DenialReason> {
         self.enforce_rules(client, is_member, || self.counts_as_two_factors(user, is_mfa))?;
-        let meets_policy = self.meets_policy(user, is_mfa) || mutants::on(Mutant::PolicyUncheckedOnGrant);
+        let meets_policy = enforce(Mutant::PolicyUncheckedOnGrant, self.meets_policy(user, is_mfa));
         meets_policy.then_some(()).ok_or(DenialReason::NoSecondFactor)
     }
 
@@ -326,7 +326,7 @@ impl View {
 
     /// All rules of an app: more than one if they were set at the same time. `None` stands for one that this build cannot read.
     pub fn app_rules(&self, client: &str) -> Vec<Option<&AppRule>> {
-        let is_read = self.knows(AppRule::COLLECTION) && !mutants::on(Mutant::AppRuleUnread);
+        let is_read = trigger(Mutant::AppRuleUnread, self.knows(AppRule::COLLECTION));
         let cell = self.cell(AppRule::COLLECTION, client).filter(|_| is_read);
         let siblings = cell.into_iter().flat_map(Cell::siblings);
         // The bytes are compared because the decoder skips unknown fields, and such a field may be a restriction.
@@ -358,7 +358,7 @@ impl View {
 
     fn app_denial(&self, sub: Sub, client: &str) -> Option<DenialReason> {
         let id = AppDenial::id(sub, client);
-        let is_read = self.knows(AppDenial::COLLECTION) && !mutants::on(Mutant::AppDenialUnread);
+        let is_read = trigger(Mutant::AppDenialUnread, self.knows(AppDenial::COLLECTION));
         let cell = self.cell(AppDenial::COLLECTION, &id).filter(|_| is_read)?;
         let by = self.get::<AppDenial>(&id).map(|denial| denial.by.clone()).unwrap_or_default();
         cell.is_live()

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::{ApiToken, AppProtocol, Client, DenialReason, Permission, Profile, Sub, TokenRole, View};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// Why a user can use an app.
 #[derive(Clone, Debug)]
@@ -60,8 +60,7 @@ impl View {
             Ok(()) => false,
             // This is only the first reason. A concurrent rule may exclude the user in any case.
             Err(DenialReason::NoSecondFactor) if self.is_assigned(user, sub, client, &self.app_rules(client)) => true,
-            Err(_) if mutants::on(Mutant::AccessReviewIgnoresRule) => false,
-            Err(_) => return None,
+            Err(_) => mutate!(AccessReviewIgnoresRule, return None, { false }),
         };
         let (_, profile) = self.peek_enabled_user(user)?;
         let named = self.app_rules(client).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten());

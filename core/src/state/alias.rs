@@ -11,7 +11,7 @@ use super::text::check_name;
 use super::{CellId, Client, Collection, CollectionValue, Group, Sub, UserRange, View};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::time::Wall;
 
 /// The most aliases that one user or group can get.
@@ -121,7 +121,7 @@ impl View {
     /// current names.
     pub fn name_for_app<'a>(&'a self, client: Option<&Client>, namespace: Namespace, key: &'a str) -> &'a str {
         let is_switched = client.is_some_and(|client| client.current_names == Some(true));
-        if is_switched || mutants::on(Mutant::RenameReachesAllApps) { self.current_name(namespace, key) } else { key }
+        if enforce(Mutant::RenameReachesAllApps, is_switched) { self.current_name(namespace, key) } else { key }
     }
 
     /// The key of the group with this key or alias. Any other text is returned unchanged.
@@ -136,7 +136,7 @@ impl View {
     pub fn find_by_alias(&self, namespace: Namespace, typed: &str) -> Option<&str> {
         let owners = self.alias_owners(namespace, typed);
         let &(key, alias) = owners.first()?;
-        let is_contested = owners.len() > 1 && !mutants::on(Mutant::ContestedAliasResolves);
+        let is_contested = trigger(Mutant::ContestedAliasResolves, owners.len() > 1);
         (!is_contested && !self.is_key_of_another(namespace, &alias.name, key)).then_some(key)
     }
 
@@ -195,7 +195,7 @@ impl View {
         };
         let cell = self.cell(Alias::COLLECTION, &namespace.id(key, name)).filter(|_| self.knows(Alias::COLLECTION));
         let all = cell.into_iter().flat_map(Cell::siblings).filter_map(|sibling| sibling.value.read::<Alias>());
-        let own = all.filter(|alias| alias.sub == sub || mutants::on(Mutant::AliasInherited));
+        let own = all.filter(|alias| enforce(Mutant::AliasInherited, alias.sub == sub));
         own.max_by_key(|&alias| (alias.number, alias.renamed, &alias.name))
     }
 
@@ -206,9 +206,7 @@ impl View {
     }
 
     fn is_key_of_another(&self, namespace: Namespace, name: &str, owner: &str) -> bool {
-        if mutants::on(Mutant::AliasBeatsKey) {
-            return false;
-        }
+        mutate!(AliasBeatsKey, { return false });
         match namespace {
             Namespace::Users => self.key_namesake(name).is_some_and(|key| *key != *owner),
             Namespace::Groups => {

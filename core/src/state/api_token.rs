@@ -12,11 +12,11 @@ use minicbor::{Decode, Encode};
 use super::text::{check_name, check_text};
 use super::{
     CellId, Collection, CollectionValue, CredentialKind, CutoffSubject, CutoffVector, Mark, Rejection, Requirements,
-    Revocable, Sub, TokenGrant, TokenRole, Validity, View, enforce, status,
+    Revocable, Sub, TokenGrant, TokenRole, Validity, View, status,
 };
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Wall;
 
 /// The most owners that a token records, including the current one.
@@ -185,8 +185,9 @@ pub(crate) struct StoredToken<'a> {
 
 impl<'a> StoredToken<'a> {
     pub fn find(view: &'a View, id: &'a str) -> Option<StoredToken<'a>> {
-        let ignores_revocation = mutants::on(Mutant::TransferRevivesApiToken)
-            && view.written(ApiToken::COLLECTION, id) > view.written(status::API_TOKENS, id);
+        let ignores_revocation = mutate!(TransferRevivesApiToken, false, {
+            view.written(ApiToken::COLLECTION, id) > view.written(status::API_TOKENS, id)
+        });
         Some(StoredToken {
             id,
             latest: view.get(id)?,

@@ -9,11 +9,11 @@ use minicbor::{Decode, Encode};
 use super::text::check_text;
 use super::{
     AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Mark,
-    Rejection, Requirements, Revocable, Sub, Validity, View, enforce, status,
+    Rejection, Requirements, Revocable, Sub, Validity, View, status,
 };
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::time::Wall;
 
 /// The longest name of an app password. The account page's limit of 40 characters fits in any script.
@@ -165,8 +165,8 @@ impl View {
 
     /// Whether a password has reached its expiry time.
     pub fn has_app_password_expired(&self, password: &AppPassword, now: Wall) -> bool {
-        password.expires.is_some_and(|expires| self.has_expired(expires, now))
-            && !mutants::on(Mutant::AppPasswordNeverExpires)
+        let is_expired = password.expires.is_some_and(|expires| self.has_expired(expires, now));
+        trigger(Mutant::AppPasswordNeverExpires, is_expired)
     }
 
     /// Whether a password under this login name is revoked.

@@ -2,7 +2,7 @@
 //! calls [`View::may`].
 
 use super::View;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Now;
 
 /// Something that a node does for a caller.
@@ -34,9 +34,10 @@ impl View {
         let mut limits = self.readiness.reasons.iter().map(|(reason, _)| self.limits(reason));
         let is_current = || self.is_caught_up && !self.is_recovering();
         match activity {
-            Activity::Validate if mutants::on(Mutant::AnswersBehind) => true,
-            Activity::Validate if mutants::on(Mutant::UnreadyNodeValidates) => is_current(),
-            Activity::Validate => is_current() && limits.all(|(validates, _)| validates),
+            Activity::Validate => {
+                mutate!(AnswersBehind, { return true });
+                is_current() && enforce(Mutant::UnreadyNodeValidates, limits.all(|(validates, _)| validates))
+            }
             Activity::Issue(now) => is_current() && self.readiness.is_ready() && self.trusts(now),
             Activity::Write(kind) => limits.all(|(_, writes)| writes.is_some_and(|first| kind >= first)),
         }
@@ -53,8 +54,10 @@ impl View {
         match reason {
             "starting" | "no_signing_key" | "no_wrapping_key" => (true, Some(WriteKind::Ordinary)),
             "catching_up" | "not_a_member" => (false, Some(WriteKind::Ordinary)),
-            "unconfirmed" if mutants::on(Mutant::UnconfirmedNodeWrites) => (false, Some(WriteKind::Ordinary)),
-            "unconfirmed" | "long_absence" => (false, Some(WriteKind::Restriction)),
+            "unconfirmed" => {
+                (false, Some(mutate!(UnconfirmedNodeWrites, WriteKind::Restriction, { WriteKind::Ordinary })))
+            }
+            "long_absence" => (false, Some(WriteKind::Restriction)),
             // Only peers can confirm a clock, so it must be possible to introduce them.
             "clock_jumped" | "clock_behind" => (true, Some(WriteKind::Recovery)),
             "clock_outvoted" => (false, Some(WriteKind::Recovery)),

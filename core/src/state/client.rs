@@ -11,7 +11,7 @@ use super::client_auth::ClientAuthMethod;
 use super::text::{MAX_NAME_BYTES, MAX_URI_BYTES, check_text, check_texts, check_token, is_on_this_machine};
 use super::{ClaimMapping, Claims, Collection, CollectionValue, status};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Wall;
 
 /// The most entries in each list in a client's profile.
@@ -391,7 +391,7 @@ impl Client {
 
     /// Returns true if the client has to use PKCE (RFC 7636).
     pub fn needs_pkce(&self) -> bool {
-        let is_exempt = self.pkce_exempt.is_some_and(|is_on| is_on || mutants::on(Mutant::PkceExemptionStays));
+        let is_exempt = self.pkce_exempt.is_some_and(|is_on| enforce(Mutant::PkceExemptionStays, is_on));
         let is_optional = self.has_private_credentials() && self.pkce_optional == Some(true);
         !(is_exempt || is_optional) || self.fapi2 == Some(true)
     }
@@ -408,7 +408,7 @@ impl Client {
 
     /// Returns true if the client may learn from its claims that a user is in this group.
     pub fn may_see_group(&self, group: &str) -> bool {
-        let visible = self.token_groups.as_ref().filter(|_| !mutants::on(Mutant::GroupsUnfiltered));
+        let visible = mutate!(GroupsUnfiltered, self.token_groups.as_ref(), { None });
         let Some(visible) = visible else { return true };
         visible.iter().any(|name| match name.strip_suffix('*') {
             Some(prefix) => group.starts_with(prefix),

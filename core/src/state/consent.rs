@@ -8,10 +8,10 @@ use super::text::{MAX_URI_BYTES, check_text, check_texts};
 use super::user::Sub;
 use super::{
     Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Mark, Requirements, Revocable, Validity,
-    View, enforce,
+    View,
 };
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Wall;
 
 /// Separates user and client in the id of a consent. No login name contains this character.
@@ -83,7 +83,7 @@ impl Consent {
         sets(requested)
             .iter()
             .zip(&sets(self))
-            .all(|(requested, allowed)| requested.is_subset(allowed) || mutants::on(Mutant::ConsentCoversMore))
+            .all(|(requested, allowed)| enforce(Mutant::ConsentCoversMore, requested.is_subset(allowed)))
     }
 
     /// This consent, combined with what the user allowed before.
@@ -111,9 +111,9 @@ impl Revocable for (&str, &str, &Consent) {
         enforce(Mutant::ConsentRevocationExpires, by_marks)?;
         require.cutoffs_in(&CutoffSubject::of_access(user, client), &consent.known)?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
-        match consent.marks {
-            Some(_) if !mutants::on(Mutant::ConsentComparesClocks) => Ok(()),
-            _ => require.app_older_than(client, consent.given),
+        match mutate!(ConsentComparesClocks, consent.marks.as_ref(), { None }) {
+            Some(_) => Ok(()),
+            None => require.app_older_than(client, consent.given),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use super::{CutoffSubject, CutoffVector, FIRST_FACTOR_AUTHOR, Mark, View};
 use crate::crdt::{NodeId, ReplicaId};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// Only the latest cutoffs without a mark are recorded, which limits the size of cookies.
 const MAX_AWAITED: usize = 4;
@@ -32,7 +32,7 @@ fn mark_of(subject: CutoffSubject<'_>) -> Option<Mark<'_>> {
 impl View {
     /// Adds a name for each of the subject's cutoffs whose mark may still arrive.
     pub(super) fn with_awaited_marks(&self, subject: CutoffSubject<'_>, mut names: CutoffVector) -> CutoffVector {
-        let Some(mark) = mark_of(subject).filter(|_| !mutants::on(Mutant::EarlyCutoffMisses)) else { return names };
+        let Some(mark) = mutate!(EarlyCutoffMisses, mark_of(subject), { None }) else { return names };
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let is_awaited =
             |(author, number): &(ReplicaId, u64)| *author != own && !self.has_mark(mark, *author, *number);

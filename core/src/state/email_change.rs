@@ -6,11 +6,11 @@ use super::name::email_address;
 use super::text::check_text;
 use super::{
     Collection, CollectionValue, Credential, CredentialKind, CutoffSubject, Requirements, Revocable, Sub, Validity,
-    View, enforce,
+    View,
 };
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::time::Wall;
 
 /// An address that awaits confirmation, stored under the user's key. Only the latest request is stored, so it
@@ -87,8 +87,7 @@ impl View {
         let pending = self.of_user::<EmailChange>(name, name)?;
         // A first address is set without a cutoff, and older builds never write one.
         let is_superseded = user.profile.email != pending.former;
-        let is_allowed =
-            self.may_choose_address(name, &pending.address) || mutants::on(Mutant::ForbiddenAddressConfirmed);
+        let is_allowed = enforce(Mutant::ForbiddenAddressConfirmed, self.may_choose_address(name, &pending.address));
         (is_allowed && !is_superseded && self.recorded_validity(&(name, pending), now).is_ok()).then_some(pending)
     }
 

@@ -10,7 +10,7 @@ use minicbor::{Decode, Encode};
 
 use super::{Collection, CollectionValue, SectionName, Sub, View};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 
 /// Separates the login name and the subject identifier in the ID of a record.
 const SEPARATOR: char = '\u{1f}';
@@ -137,8 +137,10 @@ impl View {
         // Credentials that are accepted for an administrator are also accepted for the help desk.
         let covers =
             |accepted: &String| accepted == group || (accepted == self.admin_group() && group == self.helper_group());
-        self.exposure(user).is_some_and(|exposure| exposure.has_credential() && !exposure.accepted.iter().any(covers))
-            && !mutants::on(Mutant::LesserCredentialGainsRole)
+        self.exposure(user).is_some_and(|exposure| {
+            exposure.has_credential()
+                && !enforce(Mutant::LesserCredentialGainsRole, exposure.accepted.iter().any(covers))
+        })
     }
 
     /// Whether the user belongs to a role group, but does not have its role.

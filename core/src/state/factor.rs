@@ -15,7 +15,7 @@ use super::{CellId, Collection, CollectionValue, ResetCounts, Sub, TotpKey, Valu
 use crate::crdt::{Sibling, latest};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::time::Wall;
 
 /// Bytes of the secret that an authenticator app shares with the cluster (RFC 4226, section 4).
@@ -256,7 +256,7 @@ impl View {
     /// Whether a user has to present a second factor after the password.
     pub fn has_second_factor(&self, user: &str) -> bool {
         let has = self.authenticator(user).is_some() || self.recovery_codes(user).is_some();
-        has && !mutants::on(Mutant::SecondFactorUnasked)
+        trigger(Mutant::SecondFactorUnasked, has)
     }
 
     /// The cells of all factors under a login name, including those of its former users.

@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode};
 use super::{Collection, CollectionValue, CutoffVector, Sub, View};
 use crate::crdt::ReplicaId;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 
 /// All resets of one user's factors. The id of the cell is the login name. Concurrent values are joined.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -91,7 +91,7 @@ impl View {
     /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
     /// valid until it is removed: ignoring it would let the password alone sign the user in.
     pub(super) fn follows_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
-        let is_checked = self.knows(FactorResets::COLLECTION) && !mutants::on(Mutant::FactorOutlivesReset);
+        let is_checked = trigger(Mutant::FactorOutlivesReset, self.knows(FactorResets::COLLECTION));
         known.filter(|_| is_checked).is_none_or(|known| known.names().0.covers(&self.resets(user, sub).0))
     }
 

@@ -12,7 +12,7 @@ use crate::codec;
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, DottedStore, latest};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 
 /// The maximum length of a `sub` claim (OpenID Connect Core, section 2).
 pub const MAX_SUBJECT_BYTES: usize = 255;
@@ -156,12 +156,11 @@ impl SubjectIndex {
 impl View {
     /// The former subjects of the user who has or had this login name and [`Sub`].
     pub fn former_subjects(&self, user: &str, sub: Sub) -> Option<&FormerSubjects> {
-        if !self.knows(FormerSubjects::COLLECTION) || mutants::on(Mutant::FormerSubjectIgnored) {
+        mutate!(FormerSubjectIgnored, { return None });
+        if !self.knows(FormerSubjects::COLLECTION) {
             return None;
         }
-        if mutants::on(Mutant::FormerSubjectInherited) {
-            return self.get(user);
-        }
+        mutate!(FormerSubjectInherited, { return self.get(user) });
         latest(self.all_of_person::<FormerSubjects>(sub, user), self.latest_stamp())?.value.read()
     }
 
@@ -273,5 +272,5 @@ fn owners(cell: &Cell<Value>) -> impl Iterator<Item = &SubjectOwner> {
 
 /// Whether the cell also names a different or a deleted user.
 fn has_rival(cell: &Cell<Value>, owner: &SubjectOwner) -> bool {
-    owners(cell).any(|other| other.user != owner.user) && !mutants::on(Mutant::SharedSubjectServed)
+    trigger(Mutant::SharedSubjectServed, owners(cell).any(|other| other.user != owner.user))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Capability, MAX_ACCESS_TTL_S, SectionName, SectionSettings, SettingValue, View};
 use crate::config::MAX_STAY_TTL;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::time::Wall;
 
 const MINUTE_S: u64 = 60;
@@ -238,7 +238,7 @@ impl View {
     }
 
     fn lifetime(&self, key: &GeneralKey, unit_s: u64, own: Duration) -> Duration {
-        let settings = self.general_settings(key).filter(|_| !mutants::on(Mutant::ClusterLifetimeIgnored));
+        let settings = mutate!(ClusterLifetimeIgnored, self.general_settings(key), { None });
         settings.and_then(|settings| key.stored(settings)).map_or(own, |count| Duration::from_secs(count * unit_s))
     }
 

@@ -3,7 +3,7 @@
 
 use super::entry::{EntryId, EntryKind, EntryValue};
 use super::{CredentialKind, Requirements, Revocable, Validity, View};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 
 /// The ID of a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +70,6 @@ impl View {
     pub fn is_grant_revoked(&self, grant: GrantId) -> bool {
         let value = self.entries.get(&grant.entry());
         let is_revoked = value.is_some_and(|value| value.bytes() == REVOKED) || self.is_forked(grant);
-        is_revoked && !mutants::on(Mutant::StolenCodeServed)
+        trigger(Mutant::StolenCodeServed, is_revoked)
     }
 }

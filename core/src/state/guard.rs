@@ -8,7 +8,7 @@ use super::{
     View, status,
 };
 use crate::crdt::Cell;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 
 const CHANGE: &[Permission] = &[Permission::Change];
 const ADMINISTRATORS: &[Permission] = &[Permission::Granted(TokenGrant::Administrators)];
@@ -168,18 +168,14 @@ pub(super) fn app_password_status(state: &View, id: &str, _: Option<&Value>) -> 
 pub(super) fn section(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let days = AUDIT_RETENTION.value(value.and_then(Value::read::<StoredSection>).map(|it| &it.settings));
     let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting(&AUDIT_RETENTION);
-    if is_shortened && !mutants::on(Mutant::RetentionUnguarded) {
-        SHORTER_RETENTION
-    } else {
-        state.section_permissions(id)
-    }
+    if trigger(Mutant::RetentionUnguarded, is_shortened) { SHORTER_RETENTION } else { state.section_permissions(id) }
 }
 
 /// A record decides what a later, possibly more privileged, `apply` grants, restores or removes. It therefore needs the
 /// permissions of those changes.
 pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    mutate!(OwnershipUnguarded, { return CHANGE });
     match Ownership::parse(id) {
-        _ if mutants::on(Mutant::OwnershipUnguarded) => CHANGE,
         Some((ObjectKind::App, app, _)) if state.get(app).and_then(Client::name_id_claim).is_some() => ADMINISTRATORS,
         Some((kind, ..)) if changes_recorded_identity(state, kind, id, value) => ADMINISTRATORS,
         Some((ObjectKind::Scope | ObjectKind::App, ..)) => CHANGE,

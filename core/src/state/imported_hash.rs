@@ -12,7 +12,7 @@ use super::text::check_text;
 use super::{ClientSecret, Collection, CollectionValue, Credential, View, status};
 use crate::crdt::VersionVector;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 
 /// The maximum length of an imported hash.
 pub const MAX_IMPORTED_HASH_BYTES: usize = 512;
@@ -104,7 +104,7 @@ impl View {
 
     fn imported_password(&self, user: &str, credential: &Credential) -> Option<&ImportedPassword> {
         let belongs = |imported: &ImportedPassword| {
-            imported.reference == credential.password || mutants::on(Mutant::RehashOutlivesPassword)
+            enforce(Mutant::RehashOutlivesPassword, imported.reference == credential.password)
         };
         self.latest_matching(user, belongs).filter(|_| self.knows(ImportedPassword::COLLECTION))
     }

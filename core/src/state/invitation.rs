@@ -13,11 +13,11 @@ use sha2::{Digest, Sha256};
 use super::text::{check_name, check_text};
 use super::{
     Collection, CollectionValue, CredentialKind, CutoffSubject, CutoffVector, Group, KnownWrites, Mark, Rejection,
-    Requirements, Revocable, Sub, Validity, View, enforce, status,
+    Requirements, Revocable, Sub, Validity, View, status,
 };
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::time::Wall;
 
 /// The length of the prefix of the secret's hash that identifies an invitation.
@@ -139,10 +139,9 @@ impl UserInvitation {
 impl InvitationUse {
     /// The ID of the cell that records this user's use of an invitation.
     pub(crate) fn id(state: &View, invitation: &str, sub: Sub) -> String {
-        match mutants::on(Mutant::InvitationUsesLostInMerge) {
-            true => format!("{invitation}/{}", state.invitation_use_ids(invitation).count()),
-            false => format!("{invitation}/{sub}"),
-        }
+        mutate!(InvitationUsesLostInMerge, format!("{invitation}/{sub}"), {
+            format!("{invitation}/{}", state.invitation_use_ids(invitation).count())
+        })
     }
 }
 
@@ -223,7 +222,7 @@ impl View {
         let is_used_up = || self.invitation_use_ids(id).count() >= invitation.max_uses as usize;
         match self.recorded_validity(&(id, invitation), now) {
             Err(Rejection::Revoked) if self.is_denied(status::INVITATIONS, id) => InvitationStatus::Revoked,
-            _ if is_used_up() && !mutants::on(Mutant::InvitationLimitIgnored) => InvitationStatus::UsedUp,
+            _ if trigger(Mutant::InvitationLimitIgnored, is_used_up()) => InvitationStatus::UsedUp,
             Err(Rejection::Expired) => InvitationStatus::Expired,
             Err(_) => InvitationStatus::Invalidated,
             Ok(()) => InvitationStatus::Open,
@@ -250,7 +249,7 @@ impl View {
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
     pub fn may_preset_group(&self, group: &str) -> bool {
         let grants_role = group == self.admin_group() || group == self.helper_group();
-        !grants_role || mutants::on(Mutant::InvitationGrantsRole)
+        enforce(Mutant::InvitationGrantsRole, !grants_role)
     }
 
     /// The IDs of the cells that record an invitation's uses.

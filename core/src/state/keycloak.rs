@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use super::text::{check_https_url, check_redirect_uri, check_texts};
 use super::{Capability, Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::uri::{self, Components};
 
 /// The most realms in the settings.
@@ -98,10 +98,7 @@ impl View {
 
     /// The issuer in an app's access tokens.
     pub(crate) fn access_token_issuer(&self, client: &Client) -> String {
-        match mutants::on(Mutant::RealmIssuerIgnored) {
-            true => self.config.issuer.clone(),
-            false => self.issuer_for(client).into_owned(),
-        }
+        mutate!(RealmIssuerIgnored, self.issuer_for(client).into_owned(), { self.config.issuer.clone() })
     }
 
     /// Checks that every member can serve Keycloak's apps.

@@ -6,7 +6,7 @@ use super::{AppProtocol, Client, Collection, CollectionValue, DenialReason, View
 use crate::config::MAX_MCP_CLIENT_ID_BYTES;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::uri::{self, Components};
 
 /// The beginning of a client ID that contains the client's registration.
@@ -137,7 +137,7 @@ impl View {
     /// Whether the client lists of the MCP servers with this URL admit a client.
     pub(crate) fn admits_mcp_client(&self, url: &str, client: McpClientOrigin<'_>) -> bool {
         let mut profiles = self.mcp_servers_at(url).into_iter().flat_map(|(id, _)| self.concurrent_profiles(id));
-        profiles.all(|server| client.is_admitted_by(server)) || mutants::on(Mutant::McpClientListUnread)
+        enforce(Mutant::McpClientListUnread, profiles.all(|server| client.is_admitted_by(server)))
     }
 
     /// Whether a server, and every concurrent version or duplicate of it, lets clients reuse refresh tokens.

@@ -177,7 +177,7 @@ pub use user_code::{DeviceRequest, UserCode};
 pub use user_index::UserIndex;
 pub use user_lookup::UserNameIndex;
 pub use validity::CredentialKind;
-pub(crate) use validity::{Rejection, Requirements, Revocable, Validity, enforce};
+pub(crate) use validity::{Rejection, Requirements, Revocable, Validity};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};

@@ -13,7 +13,7 @@ use super::{
     UsersFileMarker, View, status,
 };
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 
 /// Usernames that apps, operating systems or mail servers (RFC 2142) treat as privileged.
 const RESERVED: &[&str] = &[
@@ -186,7 +186,7 @@ impl View {
 
     fn is_marked(&self, mark: Mark<'_>) -> bool {
         let (collection, id) = mark.cell();
-        self.value(collection, &id).is_some() && !mutants::on(Mutant::DeletedNameClaimed)
+        trigger(Mutant::DeletedNameClaimed, self.value(collection, &id).is_some())
     }
 
     /// Whether a username spells a user's display name, as `gina.may` does for Gina May.

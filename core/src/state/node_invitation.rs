@@ -8,10 +8,10 @@ use minicbor::{Decode, Encode};
 
 use super::{
     CredentialKind, EntryId, EntryKind, EntryValue, KnownWrites, Mark, Rejection, Requirements, Revocable,
-    TokenOwner, Validity, View, enforce,
+    TokenOwner, Validity, View,
 };
 use crate::codec;
-use crate::mutants::Mutant;
+use crate::mutants::{Mutant, enforce};
 use crate::time::Wall;
 
 /// CBOR `false`, which is greater than the first byte of any CBOR map.

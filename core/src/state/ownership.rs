@@ -11,7 +11,7 @@ use crate::codec;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 
 /// Separates the object and the configuration in the ID of an ownership record.
 const SEPARATOR: char = '\u{1f}';
@@ -159,7 +159,7 @@ impl View {
         let record = |id: &str| {
             let versions = self.cell(Ownership::COLLECTION, id)?.siblings();
             let versions = versions.filter_map(|sibling| sibling.value.read::<Ownership>());
-            let own = versions.filter(|it| it.identity == identity || mutants::on(Mutant::OwnershipByName));
+            let own = versions.filter(|it| enforce(Mutant::OwnershipByName, it.identity == identity));
             Some((Ownership::parse(id)?.2.to_owned(), own.cloned().reduce(Ownership::join)?))
         };
         self.ownership_ids(kind, key).into_iter().filter_map(record).collect()
@@ -171,9 +171,9 @@ impl View {
         let marks: Vec<_> = self.live_writes(AppliedMark::COLLECTION, &mark).collect();
         let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
         let is_marked = |dot: Dot| {
-            marks.iter().any(|mark| {
-                *mark == dot.replica.dot(dot.seq + 1) || mutants::on(Mutant::ApplyLiftsConcurrentDisabling)
-            })
+            marks
+                .iter()
+                .any(|mark| enforce(Mutant::ApplyLiftsConcurrentDisabling, *mark == dot.replica.dot(dot.seq + 1)))
         };
         siblings.map(|sibling| (sibling.value, is_marked(sibling.dot))).collect()
     }

@@ -13,7 +13,7 @@ use super::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, 
 use crate::config::{Policies, TwoFactorScope};
 use crate::crdt::{Cell, earliest, latest};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -210,13 +210,9 @@ impl View {
         let siblings =
             self.cell(collection, id).filter(|_| self.knows(collection)).into_iter().flat_map(Cell::siblings);
         let merged = self.merged(collection, id);
-        let only = match mutants::on(Mutant::LaterPolicyWins) {
-            true => self
-                .cell(collection, id)
-                .and_then(|cell| latest(cell.siblings(), self.latest_stamp()))
-                .map(|it| it.value),
-            false => merged,
-        };
+        let only = mutate!(LaterPolicyWins, merged, {
+            self.cell(collection, id).and_then(|cell| latest(cell.siblings(), self.latest_stamp())).map(|it| it.value)
+        });
         let values = siblings.filter(move |_| only.is_none()).map(|sibling| sibling.value).chain(only);
         values.map(|value| value.read().unwrap_or(&*UNREADABLE))
     }
@@ -262,7 +258,7 @@ impl View {
         if let Some(author) = own.find(|author| self.follows_resets(user, sub, author.resets.as_ref())) {
             return Some(Enrolment::OpenUntil(author.until.max(self.grace_end(user, now))));
         }
-        if self.has_factor_resets(user, sub) && !mutants::on(Mutant::EnrolmentAfterResetNeedsNoLink) {
+        if trigger(Mutant::EnrolmentAfterResetNeedsNoLink, self.has_factor_resets(user, sub)) {
             return Some(Enrolment::AfterReset);
         }
         let end = self.grace_end(user, now);

@@ -16,7 +16,7 @@ use crate::config::{MAX_MEMBERS, MAX_OUT};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::time::Wall;
 
 /// The maximum number of statements accepted from one member, which is enough to admit every other node.
@@ -252,10 +252,7 @@ impl Roster {
             let Some(statement) = known.or_else(|| Statement::of_entry(id.id, value).map(Arc::new)) else { continue };
             by_author.entry(statement.author(&key)).or_default().push((id.id, statement));
         }
-        let mut authors = match mutants::on(Mutant::StrangersInvite) {
-            true => by_author.keys().copied().collect(),
-            false => vec![None],
-        };
+        let mut authors = mutate!(StrangersInvite, vec![None], { by_author.keys().copied().collect() });
         let mut statements = BTreeMap::new();
         while let Some(author) = authors.pop() {
             let statement = by_author.remove(&author).unwrap_or_default().into_iter();
@@ -285,17 +282,17 @@ impl Roster {
             let author = statement.author(&key);
             // Only the cluster key may expel another node, so that a compromised member cannot remove its peers.
             let may_remove =
-                || author.is_none_or(|author| author == statement.subject()) || mutants::on(Mutant::MembersExpel);
+                || enforce(Mutant::MembersExpel, author.is_none_or(|author| author == statement.subject()));
             if statement.word == StatementKind::Admit {
                 admitted_by.entry(author).or_default().insert(statement.subject());
-            } else if statement.word == StatementKind::Remove && may_remove() && !mutants::on(Mutant::OutComesBack) {
+            } else if trigger(Mutant::OutComesBack, statement.word == StatementKind::Remove && may_remove()) {
                 removed.insert(statement.subject());
             }
         }
         let mut members = reachable_nodes(&admitted_by, |node| removed.contains(&node));
-        if mutants::on(Mutant::ExpelledInviterTrusted) {
+        mutate!(ExpelledInviterTrusted, {
             members = &reachable_nodes(&admitted_by, |_| false) - &removed;
-        }
+        });
         let duplicate_invitees = find_duplicate_invitees(&statements, &members);
         Roster {
             key: Some(key),
@@ -460,9 +457,9 @@ fn find_duplicate_invitees(
 /// returns true.
 fn reachable_nodes(admitted_by: &AdmissionGraph, is_excluded: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
     let (mut found, mut authors) = (BTreeSet::new(), vec![None]);
-    if mutants::on(Mutant::StrangersInvite) {
+    mutate!(StrangersInvite, {
         authors.extend(admitted_by.keys().copied());
-    }
+    });
     while let Some(author) = authors.pop() {
         for node in admitted_by.get(&author).into_iter().flatten().filter(|node| !is_excluded(**node)) {
             if found.insert(*node) {

@@ -9,7 +9,7 @@ use minicbor::{Decode, Encode};
 
 use super::{Capability, Collection, CollectionValue, GeneralSection};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// The most upstream providers in the replicated settings.
 pub const MAX_PROVIDERS: usize = 32;
@@ -225,7 +225,7 @@ impl SectionSettings {
                 (SectionName::Pages | SectionName::Keycloak | SectionName::General(_), _) => false,
             };
             let binding = section.secret_binding(key);
-            match self.first_difference(stored, binding).filter(|_| !mutants::on(Mutant::SecretFollowsServer)) {
+            match mutate!(SecretFollowsServer, self.first_difference(stored, binding), { None }) {
                 _ if !is_used => {}
                 None => kept.push((key.clone(), secret.clone())),
                 Some(changed) => {

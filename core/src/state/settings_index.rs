@@ -11,7 +11,7 @@ use super::{
 };
 use crate::config::Upstream;
 use crate::crdt::{Cell, Dot, DottedStore, VersionVector};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// The merged sections. The index is derived from the cells and changes with them, so a removed provider stops working
 /// in the first view that contains the removal.
@@ -95,7 +95,7 @@ impl View {
 
     /// Like [`View::site_logo`], for dark mode.
     pub fn dark_site_logo(&self) -> Option<&SiteLogo> {
-        let id = if mutants::on(Mutant::DarkLogoIgnored) { SiteLogo::ID } else { SiteLogo::DARK_ID };
+        let id = mutate!(DarkLogoIgnored, SiteLogo::DARK_ID, { SiteLogo::ID });
         self.section(&SectionName::Pages).and_then(|_| self.get(id))
     }
 
@@ -168,7 +168,8 @@ impl View {
         changed: &[CellId],
     ) -> BTreeSet<&str> {
         let mut users = BTreeSet::new();
-        if !self.knows(StoredSection::COLLECTION) || mutants::on(Mutant::RemovedProviderKeepsSessions) {
+        mutate!(RemovedProviderKeepsSessions, { return users });
+        if !self.knows(StoredSection::COLLECTION) {
             return users;
         }
         for removal in self.settings.removals.values() {

@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 use super::{SectionName, SectionSettings, SettingValue, StoredSection, Value};
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::crdt::{Cell, Sibling, latest};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::Wall;
 
 /// Flags that restrict sign-in, each with its default and its stricter value.
@@ -39,9 +39,9 @@ impl MergedSection {
         let read =
             |Sibling { dot, hlc, value }| Some(Sibling { dot, hlc, value: Value::read::<StoredSection>(value)? });
         let mut all: Vec<Sibling<&StoredSection>> = cell.siblings().map(read).collect::<Option<_>>()?;
-        if mutants::on(Mutant::ProviderOutlivesRemoval) {
+        mutate!(ProviderOutlivesRemoval, {
             all.retain(|sibling| !sibling.value.is_removed);
-        }
+        });
         if all.iter().any(|sibling| sibling.value.is_removed) {
             return None;
         }
@@ -49,12 +49,12 @@ impl MergedSection {
         all.retain(|sibling| sibling.value.removals == removals);
         // The result is kept until the cell changes, so it must not depend on this node's clock.
         let versions = Vec::from_iter(all.iter().map(|sibling| sibling.value));
-        let merge = super::merge::merge_section(cell, removals).filter(|_| !mutants::on(Mutant::LaxerSettingWins));
+        let merge = mutate!(LaxerSettingWins, super::merge::merge_section(cell, removals), { None });
         let merged = merge.as_ref().and_then(|merge| Some((merge, merge.value.as_ref()?.read::<StoredSection>()?)));
         let winner = merged.map_or(latest(all.iter().copied(), Wall(u64::MAX))?.value, |(_, value)| value);
         let (mut settings, mut is_suspended) =
             (winner.settings.clone(), merged.is_some_and(|(merge, _)| merge.is_withheld));
-        if merged.is_none() && name.is_user_source() && !mutants::on(Mutant::LaxerSettingWins) {
+        if trigger(Mutant::LaxerSettingWins, merged.is_none() && name.is_user_source()) {
             for other in &versions {
                 is_suspended |= !settings.restrict(&other.settings);
             }

@@ -12,7 +12,7 @@ use unicode_normalization::UnicodeNormalization;
 use super::{AppProtocol, Client, Collection, CollectionValue, View};
 use crate::config::MAX_APP_ORIGINS;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::uri::Components;
 
 /// The limits of a DNS name and its labels (RFC 1035, section 2.3.4).
@@ -202,10 +202,9 @@ impl View {
             Some(if owners.next().is_some() { Err(SiteFault::Contested) } else { Ok(first) })
         };
         let by_wildcard = || owner(&site.wildcard()?).filter(|_| !self.is_issuer_origin(site));
-        let found = match mutants::on(Mutant::WildcardBeatsExactOrigin) {
-            true => by_wildcard().or_else(|| owner(site.as_str())),
-            false => owner(site.as_str()).or_else(by_wildcard),
-        };
+        let found = mutate!(WildcardBeatsExactOrigin, owner(site.as_str()).or_else(by_wildcard), {
+            by_wildcard().or_else(|| owner(site.as_str()))
+        });
         found.unwrap_or(Err(SiteFault::Unregistered))
     }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use super::{ApiToken, View};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 
 /// The role of an API token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
@@ -147,8 +147,8 @@ impl TokenAccess {
     /// What the token or its owner lacks.
     pub fn check(&self, permission: Permission) -> Result<(), TokenDenial> {
         let owner_allows =
-            self.owner_role.is_some_and(|role| role.allows(permission)) || mutants::on(Mutant::ApiTokenExceedsOwner);
-        let is_granted = |grant| self.grants.contains(&grant) || mutants::on(Mutant::ApiTokenGrantUnchecked);
+            enforce(Mutant::ApiTokenExceedsOwner, self.owner_role.is_some_and(|role| role.allows(permission)));
+        let is_granted = |grant| enforce(Mutant::ApiTokenGrantUnchecked, self.grants.contains(&grant));
         match permission {
             Permission::Never => Err(TokenDenial::Never),
             _ if !self.role.allows(permission) => Err(TokenDenial::Role),

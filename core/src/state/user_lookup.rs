@@ -15,7 +15,7 @@ use super::former_subject::SubjectIndex;
 use super::name::{display_form, is_normalized_ascii, looks_like_email, normalize_name};
 use super::{CellId, CollectionValue, Namespace, Profile, User, Value, View};
 use crate::crdt::{Cell, DottedStore};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// An index from normalized names to users, for all names except normalized login names. It is derived from the cells. With a million
 /// users, it takes about 20 bytes for each name.
@@ -98,9 +98,7 @@ impl View {
     /// only by their exact name.
     pub fn find_named(&self, typed: &str) -> Option<Arc<str>> {
         let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
-        if mutants::on(Mutant::AliasBeatsKey) {
-            return by_alias().or_else(|| self.find_by_key(typed));
-        }
+        mutate!(AliasBeatsKey, { return by_alias().or_else(|| self.find_by_key(typed)) });
         self.find_by_key(typed).or_else(by_alias)
     }
 

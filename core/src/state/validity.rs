@@ -11,7 +11,7 @@ use super::{
 };
 use crate::config::MAX_STAY_TTL;
 use crate::crdt::Hlc;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::time::Wall;
 
 /// Defines the enum together with the list of its variants, so that the list cannot be incomplete.
@@ -141,11 +141,6 @@ impl View {
         self.is_revoked_by_cutoff(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
             && self.has_cutoff_after(subjects, created.before(MAX_STAY_TTL))
     }
-}
-
-/// Returns `validity`, unless a test has switched this requirement off.
-pub(crate) fn enforce(mutant: Mutant, validity: Validity) -> Validity {
-    if mutants::on(mutant) { Ok(()) } else { validity }
 }
 
 fn require(is_met: bool, otherwise: Rejection) -> Validity {

@@ -10,7 +10,7 @@ use imbl::OrdMap;
 use crate::config::Config;
 use crate::crdt::{DottedStore, ExpiringMap, Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPrivateKey, SigningKey};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{
     CellId, EntryId, EntryKind, NodeRecord, PinnedPeer, ReplayCache, Roster, SettingsIndex, TokenKey, UserNameIndex,
     Value, WrappingKeys,
@@ -165,10 +165,7 @@ impl View {
 
     /// The latest plausible timestamp. Clocks within `max_clock_drift` cannot have made a later one, so those come from a wrong clock.
     pub fn latest_stamp(&self) -> Wall {
-        match mutants::on(Mutant::StampsUnjudged) {
-            true => Wall(u64::MAX),
-            false => self.read.wall.after(self.config.gossip.max_clock_drift * 2),
-        }
+        mutate!(StampsUnjudged, self.read.wall.after(self.config.gossip.max_clock_drift * 2), { Wall(u64::MAX) })
     }
 
     /// The kinds of expiring entries that this build reads, a bit each.

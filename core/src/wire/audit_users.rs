@@ -1,15 +1,13 @@
 //! Identifies the users whom an audit entry is by or about, so that searches find it after a rename or deletion.
 
 use super::audit::AuditEntry;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{Credential, Sub, UpstreamIdentity, View};
 
 impl AuditEntry {
     /// Adds the user with this original name to `subs` and `users`.
     pub(crate) fn add_user(&mut self, view: &View, key: &str) {
-        if mutants::on(Mutant::AuditOmitsUsers) {
-            return;
-        }
+        mutate!(AuditOmitsUsers, { return });
         let sub = view.get::<Sub>(key).map(Sub::to_string).filter(|sub| !self.subs.contains(sub));
         self.subs.extend(sub);
         for name in [key, view.user_name(key)] {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{
     CallId, Destination, Effect, Effects, Endpoint, Event, ExchangeId, Fact, Replica, WriteId,
 };
@@ -228,7 +228,7 @@ impl Driver {
                     self.store.commit(id, batch);
                 }
                 // After a failure of the store, nothing of the new incarnation is durable yet, so readers keep the last view of the former one.
-                Effect::Publish(_) if self.shared.is_down() && !mutants::on(Mutant::UndurableViewPublished) => {}
+                Effect::Publish(_) if trigger(Mutant::UndurableViewPublished, self.shared.is_down()) => {}
                 Effect::Publish(view) => {
                     self.ports.observer.published(&view);
                     self.shared.publish(view);

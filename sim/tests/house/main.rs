@@ -6,6 +6,7 @@
 mod binaries;
 mod determinism;
 mod docs;
+mod hooks;
 mod imports;
 mod limits;
 mod purity;

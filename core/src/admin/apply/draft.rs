@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::{Fields, Object, Run};
 use crate::crdt::{Dot, Hlc, ReplicaId};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, EarlyExit, Refusal};
 use crate::state::{
     AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, CollectionValue, Editable, Exposure,
@@ -88,7 +88,7 @@ impl Draft<'_> {
     }
 
     pub fn overwrites(&self) -> bool {
-        self.run.overwrite || mutants::on(Mutant::ApplyAlwaysOverwrites)
+        enforce(Mutant::ApplyAlwaysOverwrites, self.run.overwrite)
     }
 
     /// Whether the step may lift the restriction in a cell.
@@ -120,7 +120,7 @@ impl Draft<'_> {
         let recorded =
             self.record.applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
         let applied = recorded.as_ref().or(current.filter(|_| self.is_unchanged_since_older_run(T::COLLECTION)));
-        let is_forced = self.overwrites() || self.is_foreign || mutants::on(Mutant::ApplyReversesProtection);
+        let is_forced = enforce(Mutant::ApplyReversesProtection, self.overwrites() || self.is_foreign);
         let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
         let lifetime_s = self.state.access_ttl().as_secs();
         let (result, stricter) = match current.filter(|current| !is_forced && *current != wanted) {

@@ -11,7 +11,7 @@ use crate::admin::authorize::permissions_for;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{Actor, Change, Context, Refusal};
 use crate::state::{
     Client, CollectionInfo, CollectionValue, Membership, ObjectKind, Ownership, Scope, SectionName, View, status,
@@ -37,7 +37,7 @@ pub(super) fn compute(
     let identity = identity(on.state, kind, &key);
     let owners = identity.as_ref().map(|identity| on.state.owners(kind, &key, identity)).unwrap_or_default();
     let own = owners.get(&run.configuration);
-    let own = own.or(owners.values().next().filter(|_| mutants::on(Mutant::ApplyIgnoresOwner)));
+    let own = mutate!(ApplyIgnoresOwner, own, { own.or(owners.values().next()) });
     let mut draft = Draft {
         on,
         run,
@@ -175,7 +175,7 @@ impl Draft<'_> {
 
     fn remove(&mut self, owners: &Owners) -> DraftResult<Effect> {
         let (kind, name) = (self.object.kind, self.key.to_owned());
-        if owners.len() > 1 && !mutants::on(Mutant::ApplyRemovesShared) {
+        if trigger(Mutant::ApplyRemovesShared, owners.len() > 1) {
             self.write(Change::remove::<Ownership>(&self.record_id()))?;
             return Ok((Action::Release, Vec::new()));
         }

@@ -7,7 +7,7 @@ use super::objects::{group_fields, identity, profile_fields};
 use super::{DENIED_AT, FieldChange, Fields, Object, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{AppDenial, CollectionValue, Group, ObjectKind, Profile, status};
 
 /// Whether creating the object requires the node to hash a password.
@@ -72,9 +72,9 @@ fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     let (wanted, missing): (NameSet, NameSet) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
     let current: NameSet = draft.state.groups_of(draft.key).map(str::to_owned).collect();
     let (mut withdrawn, added) = draft.merge_access(&wanted, &current);
-    if mutants::on(Mutant::ApplyRestoresMembership) {
+    mutate!(ApplyRestoresMembership, {
         withdrawn.clear();
-    }
+    });
     missing.union(&withdrawn).for_each(|group| draft.note("membership_removed", group));
     added.iter().for_each(|group| draft.note("membership_added", group));
     let result = &(&wanted - &withdrawn) | &added;

@@ -10,7 +10,7 @@ use crate::admin::clients::{self, ClientOptions, new_client};
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Refusal};
 use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, View};
 
@@ -70,7 +70,7 @@ impl<'a> ImportPass<'a> {
         let mut consequences = Vec::new();
         let groups = app.groups.as_ref().map(|groups| self.admitted(groups, &mut consequences)).transpose()?;
         consequences.extend(groups.as_ref().filter(|keys| keys.is_empty()).map(|_| Consequence::AppAdmitsNobody));
-        let groups = groups.filter(|keys| !keys.is_empty() || !mutants::on(Mutant::ImportOpensApp));
+        let groups = mutate!(ImportOpensApp, groups, { groups.filter(|keys| !keys.is_empty()) });
         // Both fields are stated, so that nothing remains of the rule of a deleted app with this ID.
         let rule = json!({ "for": groups, "second_factor": app.second_factor.then_some("required") });
         let has_secret = client.auth_method.has_secret();

@@ -7,7 +7,7 @@ use super::{Consequence, ImportPass, PasskeyRecord, Problem, TotpRecord, UserRec
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
 use crate::login::imported::{self, Passkeys, SourcePasskey, SourceTotp};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::Change;
 use crate::state::{Capability, Credential, FactorResets, Profile, Sub};
 
@@ -75,7 +75,7 @@ impl ImportPass<'_> {
             }
             None => None,
         };
-        if let Some(reason) = reason.filter(|_| !mutants::on(Mutant::ImportDropsFactor)) {
+        if let Some(reason) = mutate!(ImportDropsFactor, reason, { None }) {
             // A passkey that is imported signs its user in by itself, with two factors.
             consequences.push(match has_passkey {
                 true => Consequence::PasswordLost(reason.to_owned()),

@@ -9,7 +9,7 @@ use super::{Consequence, ImportPass, Options, Problem, UserRecord, apps, check_s
 use crate::admin::access::check_enforced;
 use crate::admin::apply_json_patch;
 use crate::login::imported::{self, SourceSubjects};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::Change;
 use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
@@ -26,8 +26,8 @@ const BY_NAME: &str = "user";
 fn earlier_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
     let by_sub = user.sub.iter().map(|sub| options.marker_id(BY_SUB, &SubjectOwner::id(sub)));
     let mut ids = by_sub.chain([options.marker_id(BY_NAME, &normalize_name(&user.name))]);
-    ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some())
-        .filter(|_| !mutants::on(Mutant::ImportRestoresUser) || state.user(&user.name).is_some())
+    let marker = ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some());
+    mutate!(ImportRestoresUser, marker, { marker.filter(|_| state.user(&user.name).is_some()) })
 }
 
 /// The login name of a user whom the import creates.
@@ -146,7 +146,7 @@ impl<'a> ImportPass<'a> {
                 Target::None => {}
             }
         }
-        if user.administrator && (self.options.administrators || mutants::on(Mutant::ImportGrantsRole)) {
+        if user.administrator && enforce(Mutant::ImportGrantsRole, self.options.administrators) {
             if state.get::<Group>(admins).is_none() && !self.new_groups.contains(admins) {
                 return Err(Problem(format!("the administrator group {admins:?} does not exist: create it first")));
             }

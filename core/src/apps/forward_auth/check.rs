@@ -7,7 +7,7 @@ use super::cookies::{self, SiteCookie};
 use super::identity::RemoteUser;
 use super::request::{Headers, ProxyRequest};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant, mutate, trigger};
 use crate::oauth::site_sign_in_url;
 use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{Activity, AppProtocol, Client, DataKey, SiteFault, SiteOrigin};
@@ -146,7 +146,7 @@ pub fn check<'a>(
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<Verdict> {
-    let skips_availability = mutants::on(Mutant::SiteCheckWhileStale);
+    let skips_availability = mutate!(SiteCheckWhileStale, false, { true });
     mutants::beside(Mutant::AnswersBehind, skips_availability, || decide(on, admissions, app, headers))
 }
 
@@ -162,13 +162,13 @@ fn decide<'a>(
         Ok(found) => found,
         Err(stop) => return stop.outcome(Verdict::Refused),
     };
-    if request.has_identity_header && !mutants::on(Mutant::ForgedHeaderAdmitted) {
+    if trigger(Mutant::ForgedHeaderAdmitted, request.has_identity_header) {
         return Outcome::answer(Verdict::Refused(CheckResult::ForgedHeader));
     }
     // A page gains nothing from an app password, because browsers add cached Basic credentials to its requests.
     let app_password = request.app_password();
     let is_exempt = app_password.is_some() && request.is_from_extension();
-    if request.is_cross_origin_write(&site) && !is_exempt && !mutants::on(Mutant::CrossOriginWriteAdmitted) {
+    if trigger(Mutant::CrossOriginWriteAdmitted, request.is_cross_origin_write(&site) && !is_exempt) {
         return Outcome::answer(Verdict::Refused(CheckResult::CrossOrigin));
     }
     if let Some((user, password)) = app_password {

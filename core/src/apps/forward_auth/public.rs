@@ -2,7 +2,7 @@
 
 use super::check::site_of_app;
 use super::request::ProxyRequest;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::request::Context;
 
 /// An app may resolve a path that contains one of these, in any case, to another path than the proxy sees. Such a path
@@ -19,7 +19,7 @@ pub fn is_public<'a>(on: &Context<'_>, app: &str, headers: impl Iterator<Item = 
     };
     site_of_app(on, app, &request).is_ok_and(|(_, client)| client.public_paths.iter().any(covers))
         && !request.has_identity_header
-        && (!is_ambiguous(path) || mutants::on(Mutant::AmbiguousPathPublic))
+        && enforce(Mutant::AmbiguousPathPublic, !is_ambiguous(path))
 }
 
 fn is_ambiguous(path: &[u8]) -> bool {

@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use zeroize::Zeroizing;
 
 use crate::login::is_app_password;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::oauth::MAX_AUTHORIZATION_BYTES;
 use crate::state::SiteOrigin;
 use crate::uri;
@@ -78,7 +78,7 @@ fn split_url<'h>(url: &'h [u8], host: &str) -> Option<[&'h [u8]; 3]> {
     let (path_start, _) = url.iter().enumerate().filter(|(_, byte)| **byte == b'/').nth(2)?;
     let origin = str::from_utf8(&url[..path_start]).ok()?;
     let (scheme, authority) = origin.split_once("://")?;
-    let is_routed = uri::host(origin).eq_ignore_ascii_case(host) || mutants::on(Mutant::OriginalUrlSelectsSite);
+    let is_routed = enforce(Mutant::OriginalUrlSelectsSite, uri::host(origin).eq_ignore_ascii_case(host));
     is_routed.then_some([scheme.as_bytes(), authority.as_bytes(), &url[path_start..]])
 }
 

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::dn::{AppNames, Dn, TreePosition};
 use super::{LdapResult, ResultCode, check_available};
 use crate::login::{AppPasswordDenial, FirstFactorResult, IssuedSession, LogIn, LoginFault, is_app_password};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{mutate, perform};
 use crate::oauth::secret_matches;
 use crate::request::{Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::normalize_name;
@@ -114,15 +114,13 @@ impl Bind {
         let log_in = LogIn { username: name.to_owned(), password: self.password.clone() };
         let (passed, changes) = log_in.judge(on).map_err(|stop| stop.map(BindFault::Login))?;
         let user: Arc<str> = on.state.resolve_login_name(name);
-        let (user, sub) = match (passed, on.state.user(&user)) {
-            (FirstFactorResult::In(IssuedSession { session, .. }), _) => (session.user.as_str().into(), session.sub),
-            (FirstFactorResult::Half(_), Some(known)) if mutants::on(Mutant::LdapBindSkipsSecondFactor) => {
-                (user, known.sub)
-            }
+        let needs_app_password = || missing(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword);
+        let (user, sub): (Arc<str>, _) = match passed {
+            FirstFactorResult::In(IssuedSession { session, .. }) => (session.user.as_str().into(), session.sub),
             // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
-            (FirstFactorResult::Half(_), _) => {
-                return Err(missing(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword));
-            }
+            FirstFactorResult::Half(_) => mutate!(LdapBindSkipsSecondFactor, return Err(needs_app_password()), {
+                (user.clone(), on.state.user(&user).ok_or_else(needs_app_password)?.sub)
+            }),
         };
         let cutoffs = on.state.cutoffs(&CutoffSubject::of_access(&user, app));
         let marks = on.state.known_marks(&Mark::of_access(&user, app));
@@ -232,11 +230,13 @@ impl Binding {
     /// # Errors
     /// The result of every operation on the connection until its next bind.
     pub fn recheck<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, LdapResult> {
-        let unchecked = || view.get::<Client>(&self.app).filter(|_| mutants::on(Mutant::LdapBindingUnchecked));
         let ended = ResultCode::InsufficientAccessRights.with("the credentials are no longer valid: bind again");
         let client = match self.check(view, now) {
             Err(BindFault::Unavailable) => return Err(LdapResult::UNAVAILABLE),
-            checked => checked.ok().or_else(unchecked).ok_or(ended)?,
+            Ok(client) => client,
+            Err(_) => {
+                mutate!(LdapBindingUnchecked, return Err(ended), { view.get::<Client>(&self.app).ok_or(ended)? })
+            }
         };
         // An app that synchronizes would take an empty list for the deletion of all its users.
         for rule in view.app_rules(&self.app) {
@@ -267,9 +267,9 @@ impl Binding {
                 view.check_app_password(app, user, password, now).map_err(BindFault::AppPassword)?;
             }
             Proof::AccountPassword { user, .. } => {
-                if !mutants::on(Mutant::LdapBindSkipsRule) {
+                perform!(LdapBindSkipsRule, {
                     view.may_use_after(user, app, false).map_err(|reason| BindFault::Denied(user.clone(), reason))?;
-                }
+                });
             }
         }
         // A sign-in also accepts email addresses, former names and the directory's names. But an app takes the DN for

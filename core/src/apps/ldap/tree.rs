@@ -10,7 +10,7 @@ use super::entry::{Entry, GroupEntry, UserEntry};
 use super::index::{Field, LdapIndex, Term};
 use super::{LdapResult, ResultCode, check_available, subschema};
 use crate::apps::AppIdentity;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::state::name::normalize_name;
 use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
@@ -108,7 +108,7 @@ impl<'a> Tree<'a> {
 
     /// The key of the only user whom the connection may read, if it is bound as that user.
     pub(super) fn only_user(&self) -> Option<&'a Arc<str>> {
-        self.reader?.0.user().filter(|_| !mutants::on(Mutant::LdapUserReadsAll))
+        mutate!(LdapUserReadsAll, self.reader?.0.user(), { None })
     }
 
     /// The visible user with this normalized name.
@@ -120,12 +120,11 @@ impl<'a> Tree<'a> {
     pub(super) fn user(&self, key: Arc<str>) -> Option<UserEntry<'a>> {
         let (view, (binding, client)) = (self.view, self.reader?);
         let (sub, profile) = view.peek_enabled_user(&key)?;
-        let is_assigned =
-            view.is_assigned(&key, sub, binding.app(), &self.rules) || mutants::on(Mutant::LdapListsAllUsers);
+        let is_assigned = enforce(Mutant::LdapListsAllUsers, view.is_assigned(&key, sub, binding.app(), &self.rules));
         if !is_assigned || self.only_user().is_some_and(|only| *only != key) {
             return None;
         }
-        if view.has_ended_in_directory(&key) && !mutants::on(Mutant::LdapListsEndedAccounts) {
+        if trigger(Mutant::LdapListsEndedAccounts, view.has_ended_in_directory(&key)) {
             return None;
         }
         let name = view.name_for_app(Some(client), Namespace::Users, &key);

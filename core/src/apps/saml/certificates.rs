@@ -10,7 +10,7 @@ use serde_json::json;
 use super::x509;
 use crate::config::MAX_SAML_CERTIFICATES;
 use crate::crypto::JwsAlgorithm;
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Work};
 use crate::state::{
     AppCertificates, AppProtocol, Capability, CellId, Client, CollectionValue, SamlCertificate, View, WriteKind,
@@ -134,8 +134,9 @@ fn store(view: &View, app: &str, certificates: &AppCertificates) -> Result<Vec<C
     let again = |id: &str| {
         Some(Change::Put(CellId::of::<SamlCertificate>(id), view.value(SamlCertificate::COLLECTION, id)?.clone()))
     };
-    let kept = certificates.ids().filter(|_| !mutants::on(Mutant::SamlDeletionBeatsSwitch)).filter_map(again);
-    Ok(std::iter::once(Change::put(app, certificates)?).chain(kept).collect())
+    let mut changes = vec![Change::put(app, certificates)?];
+    perform!(SamlDeletionBeatsSwitch, { changes.extend(certificates.ids().filter_map(again)) });
+    Ok(changes)
 }
 
 fn require(view: &View, id: &str) -> Result<(), Refusal> {

@@ -8,7 +8,7 @@ use crate::apps::AppIdentity;
 use crate::fault::Invalid;
 use crate::login::Session;
 use crate::login::session::amr;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::state::{Client, View};
 
 pub(super) const TRANSIENT_FORMAT: &str = "urn:oasis:names:tc:SAML:2.0:nameid-format:transient";
@@ -163,7 +163,7 @@ pub(super) fn context_class(session: &Session, requested: &[&str]) -> Option<&'s
         class if KERBEROS.contains(&class) => has_used(amr::KERBEROS),
         _ => true,
     };
-    let mut candidates = context_classes().filter(|class| applies(class) || mutants::on(Mutant::SamlEchoesContext));
+    let mut candidates = context_classes().filter(|class| enforce(Mutant::SamlEchoesContext, applies(class)));
     let exact = candidates.find(|class| requested.contains(class));
     let accepts_any = requested.is_empty() || requested.iter().any(|class| PASSWORD.contains(class));
     exact.or_else(|| context_classes().find(applies).filter(|_| accepts_any))

@@ -8,7 +8,7 @@ use super::response::{ResponseBuilder, Statements, Status, UnsignedResponse, ran
 use super::subject::name_id;
 use crate::apps::AppIdentity;
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::oauth::{Authorization, Authorize, Form, Handover};
 use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
@@ -137,8 +137,7 @@ impl Attempt<'_> {
     fn step_up(&self, session: &Session) -> SignOnStep {
         let ResponseBuilder { on, app, request, .. } = self.responses;
         let can_step_up = claims::needs_two_factors(&request.context_classes)
-            && on.state.is_enrolled(&session.user)
-            && !mutants::on(Mutant::SamlNeverStepsUp);
+            && trigger(Mutant::SamlNeverStepsUp, on.state.is_enrolled(&session.user));
         if !can_step_up || request.is_passive {
             return respond(self.responses.status(Status::NoAuthnContext));
         }
@@ -152,11 +151,11 @@ impl Attempt<'_> {
     fn with_session(&self, session: &Session) -> Outcome<SignOnStep> {
         let ResponseBuilder { on, app, request, .. } = self.responses;
         let (view, client, user) = (on.state, request.client, session.user.as_str());
-        let is_forced = request.force_authn && !mutants::on(Mutant::SamlForceAuthnIgnored);
+        let is_forced = trigger(Mutant::SamlForceAuthnIgnored, request.force_authn);
         if is_forced && !(session.can_be_fresh() && self.handover.proves_sign_in(on, session)) {
             return Outcome::answer(self.sign_in_first());
         }
-        if let Some(why) = session.may_use(view, app).err().filter(|_| !mutants::on(Mutant::SamlAccessUnchecked)) {
+        if let Some(why) = mutate!(SamlAccessUnchecked, session.may_use(view, app).err(), { None }) {
             let status = if why == DenialReason::NoSecondFactor { Status::NoPassive } else { Status::RequestDenied };
             let step = self.interact(page(self.handover.denial(app, client, session, why)), status);
             return Outcome::Missing(view.newer_use(user, app), step);

@@ -5,7 +5,7 @@ use std::fmt;
 use super::claims::NameIdSource;
 use super::xml::is_representable;
 use crate::apps::AppIdentity;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::state::{AppProtocol, View};
 
 /// Why a user has no `NameID` at an app.
@@ -74,7 +74,7 @@ fn unique_value(view: &View, user: &str, claim: &str) -> Result<String, NameIdFa
         [value] if value.is_empty() => Err(NameIdFault::MissingClaim(claim.to_owned())),
         // Many service providers trim the value.
         [value] if value.trim() != value => Err(NameIdFault::Unusable),
-        [value] if view.is_claim_of_another(claim, value, user) && !mutants::on(Mutant::SamlNameIdShared) => {
+        [value] if trigger(Mutant::SamlNameIdShared, view.is_claim_of_another(claim, value, user)) => {
             Err(NameIdFault::SharedValue(claim.to_owned()))
         }
         [value] => Ok(value.clone()),

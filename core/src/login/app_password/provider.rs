@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::request::{Change, Context};
 use crate::state::{AppPassword, ProfileSource, UpstreamIdentity, View};
 use crate::time::Wall;
@@ -37,7 +37,6 @@ impl View {
         sign_ins.max().is_some_and(|last| last.after(MAX_SIGN_IN_AGE) <= now)
             && (self.credential(user).is_none()
                 || matches!(self.profile_source(user), Some(ProfileSource::Provider(_))))
-            && self.policies().suspend_app_passwords == Some(true)
-            && !mutants::on(Mutant::AppPasswordOutlivesProvider)
+            && trigger(Mutant::AppPasswordOutlivesProvider, self.policies().suspend_app_passwords == Some(true))
     }
 }

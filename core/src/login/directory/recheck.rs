@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use super::{DirectoryStatus, directory_status};
 use crate::config::Upstream;
 use crate::login::upstream::ExternalIdentity;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::request::{Change, Context, DirectoryResponse, Outcome, Question, Revocation, WorkResult, WorkResults};
 use crate::state::{Activity, CellId, CollectionValue, Credential, Membership, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
@@ -121,7 +121,7 @@ impl Recheck {
         let batch = std::mem::take(&mut self.batch);
         let (Some(mut answer), Some(directory)) = (answer, view.directory()) else {
             self.has_failed = true;
-            self.locked.extend(batch.into_iter().filter(|_| mutants::on(Mutant::OutageSignsOut)));
+            mutate!(OutageSignsOut, { self.locked.extend(batch) });
             return;
         };
         self.is_directory_empty |= answer.is_directory_empty;
@@ -169,7 +169,7 @@ impl Recheck {
         let count = missing.len();
         // After a failure the share of missing users is unknown.
         let is_stopped =
-            !has_failed && count > tolerated.max(accepted_missing) && !mutants::on(Mutant::PartialAnswerSignsOut);
+            trigger(Mutant::PartialAnswerSignsOut, !has_failed && count > tolerated.max(accepted_missing));
         let is_trusted = !has_failed && !is_stopped;
         let seems_unreadable = !has_failed && !self.has_seen_groups && without_groups.len() > 1;
         let is_deferred = seems_unreadable && count + without_groups.len() > accepted_missing;
@@ -233,11 +233,12 @@ impl Question for RecheckUser {
         let (is_revoked, changes) = match directory_status(&Context { known: &known, ..*on }, &self.user.name) {
             DirectoryStatus::Active(changes) => (false, changes),
             DirectoryStatus::Inactive if self.user.may_revoke => account.revoke(on.now.wall),
-            DirectoryStatus::Unavailable if mutants::on(Mutant::OutageSignsOut) => account.revoke(on.now.wall),
-            DirectoryStatus::Inactive
-            | DirectoryStatus::Unavailable
-            | DirectoryStatus::Unmanaged
-            | DirectoryStatus::NeedsQuery(_) => (false, Vec::new()),
+            DirectoryStatus::Unavailable => {
+                mutate!(OutageSignsOut, (false, Vec::new()), { account.revoke(on.now.wall) })
+            }
+            DirectoryStatus::Inactive | DirectoryStatus::Unmanaged | DirectoryStatus::NeedsQuery(_) => {
+                (false, Vec::new())
+            }
         };
         let answer = match is_revoked {
             true => RecheckOutcome::Revoked,
@@ -312,7 +313,7 @@ impl<'a> Account<'a> {
     }
 
     fn hbac_group(&self) -> Option<&'a str> {
-        let group = self.directory.hbac_group().filter(|_| !mutants::on(Mutant::HbacRemovalDeferred))?;
+        let group = mutate!(HbacRemovalDeferred, self.directory.hbac_group(), { None })?;
         Some(self.state.group_key(group))
     }
 
@@ -341,10 +342,10 @@ impl<'a> Account<'a> {
         if !self.may_have_access(now) {
             return (false, changes);
         }
-        if !mutants::on(Mutant::RemovedUserKeepsAccess) {
+        perform!(RemovedUserKeepsAccess, {
             changes.extend(Change::revoke(Revocation::User(&self.user.name), self.state));
             changes.extend(Change::revoke(Revocation::Delegations(&self.user.name, now), self.state));
-        }
+        });
         let record = UpstreamIdentity {
             user: self.user.name.to_string(),
             sub: self.sub,

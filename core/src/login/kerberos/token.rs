@@ -7,7 +7,7 @@
 use sha2::{Digest, Sha256};
 
 use crate::config::MAX_KERBEROS_TOKEN_BYTES;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 
 /// The object identifiers 1.3.6.1.5.5.2, 1.2.840.113554.1.2.2 and 1.2.840.48018.1.2.2.
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
@@ -67,7 +67,7 @@ impl NegotiateToken {
         let [Some(_), Some(_), Some(_), Some(_), Some(encrypted)] = fields(ap_req)? else { return None };
         let [Some(_), _, Some(cipher)] = fields(encrypted)? else { return None };
         let cipher = only(OCTET_STRING, cipher).filter(|cipher| !cipher.is_empty())?;
-        let hashed = if mutants::on(Mutant::KerberosWrappingHashed) { bytes } else { cipher };
+        let hashed = mutate!(KerberosWrappingHashed, cipher, { bytes });
         Some(NegotiateToken { ap_req: ap_req.to_vec(), authenticator: Sha256::digest(hashed).into(), mechanism })
     }
 

@@ -6,11 +6,11 @@ use minicbor::{Decode, Encode};
 
 use super::{LinkCreator, LinkFault, LinkPayload};
 use crate::login::exposure::Channel;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::EarlyExit;
 use crate::state::{
     CredentialKind, CutoffSubject, CutoffVector, DataKey, Permission, Rejection, Requirements, Revocable, Validity,
-    View, enforce,
+    View,
 };
 
 /// The state of a link's dependencies when it was created.
@@ -102,9 +102,8 @@ impl LinkPayload {
 
     /// Checks that the link could still be mailed to the address to which it was sent.
     pub(super) fn check_mailbox(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
-        let is_bound = !mutants::on(Mutant::LinkOutlivesAddress);
         let Some(mailed_to) = &self.mailed_to else { return Ok(()) };
-        if !view.may_email_links(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
+        if !enforce(Mutant::MailedLinkOpensAdministrator, view.may_email_links(&self.user)) {
             return Err(LinkFault::Void.into());
         }
         // Older builds change an address without writing a cutoff, so the address itself is compared as well.
@@ -115,7 +114,7 @@ impl LinkPayload {
             };
             is_trusted && user.profile.email.as_ref() == Some(mailed_to)
         });
-        if is_bound && !is_current {
+        if !enforce(Mutant::LinkOutlivesAddress, is_current) {
             // The address may have been set on another node a moment ago.
             return Err(EarlyExit::Missing(view.referenced(DataKey::User(self.user.clone())), LinkFault::Void));
         }
@@ -151,7 +150,7 @@ impl LinkPayload {
 
     /// Checks that the API token that created the link still has the rights to create it.
     pub(super) fn check_api_token(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
-        let Some(id) = self.api_token().filter(|_| !mutants::on(Mutant::LinkOutlivesApiToken)) else { return Ok(()) };
+        let Some(id) = mutate!(LinkOutlivesApiToken, self.api_token(), { None }) else { return Ok(()) };
         let is_permitted =
             view.token_access(id).is_some_and(|access| access.check_link_for(view, &self.user).is_ok());
         if is_permitted { Ok(()) } else { Err(LinkFault::Void.into()) }

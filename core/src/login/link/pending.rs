@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{Link, LinkFault, LinkPayload, LinkPurpose, MakeLink};
 use crate::codec;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{CollectionValue, InvitationDelivery, SentInvitation, View};
 use crate::time::Wall;
@@ -136,8 +136,10 @@ impl Decision for InviteOnce {
         if let Some(pending) = PendingInvitation::of(on.state, &self.user, on.now.wall)
             && pending.is_valid
             && self.replaces != Some(pending.created)
-            && !matches!(pending.record.delivery, InvitationDelivery::Link | InvitationDelivery::Failed)
-            && !mutants::on(Mutant::BulkInvitesTwice)
+            && trigger(
+                Mutant::BulkInvitesTwice,
+                !matches!(pending.record.delivery, InvitationDelivery::Link | InvitationDelivery::Failed),
+            )
         {
             return Ok((InvitationOutcome::AlreadyInvited(pending.record.delivery), Vec::new()));
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{ExternalIdentity, is_directory};
 use crate::config::{Upstream, UpstreamProtocol};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::request::Change;
 use crate::state::{Claimant, Group, Membership, Namespace, Sub, UpstreamIdentity, View};
 
@@ -35,7 +35,7 @@ impl ExternalIdentity {
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
-        let is_new = |group: &str| !belongs(group) || mutants::on(Mutant::DirectoryTakesAll);
+        let is_new = |group: &str| enforce(Mutant::DirectoryTakesAll, !belongs(group));
         let grants =
             |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || is_new(group));
         let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect();
@@ -68,8 +68,10 @@ impl ExternalIdentity {
     pub(super) fn is_allowed(&self, upstream: &Upstream) -> bool {
         let named = self.list_claim(&upstream.groups_claim);
         upstream.allowed_groups.is_empty()
-            || upstream.allowed_groups.iter().any(|group| contains(upstream, &named, group))
-            || mutants::on(Mutant::AllowedGroupsUnchecked)
+            || enforce(
+                Mutant::AllowedGroupsUnchecked,
+                upstream.allowed_groups.iter().any(|group| contains(upstream, &named, group)),
+            )
     }
 
     /// The groups here to which the configuration maps those of the provider.

@@ -7,7 +7,7 @@
 use super::{ExternalIdentity, is_directory};
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::request::{Change, Revocation};
 use crate::state::{Profile, Sub, UpstreamIdentity, User, View};
 
@@ -64,7 +64,7 @@ impl ExternalIdentity {
             let Ok(edit) = Change::edit_profile(state, name, &profile) else { return Vec::new() };
             changes.extend(edit);
         }
-        if withdraws_address && !mutants::on(Mutant::SourceChangeKeepsLinks) {
+        if trigger(Mutant::SourceChangeKeepsLinks, withdraws_address) {
             changes.extend(Change::revoke(Revocation::Mailbox(name), state));
         }
         if last.iter().any(|last| *last != address) {
@@ -88,8 +88,7 @@ impl ExternalIdentity {
     /// The address in these claims. It is unverified if it is another user's verified address.
     fn address(&self, state: &View, upstream: &Upstream, user: &str) -> SourceAddress {
         let email = self.string_claim("email").filter(|email| email.contains('@'));
-        let is_free =
-            |email: &str| !state.is_address_of_another(email, user) || mutants::on(Mutant::SourceTakesAddress);
+        let is_free = |email: &str| enforce(Mutant::SourceTakesAddress, !state.is_address_of_another(email, user));
         let is_verified = self.has_verified_email(upstream) && email.as_deref().is_some_and(is_free);
         SourceAddress { email, is_verified }
     }
@@ -116,8 +115,10 @@ impl ExternalIdentity {
         // account's display name is the address that it had then, unless that is its user name or subject.
         let identity = state.upstream_identity(&account).filter(|identity| identity.user == name)?;
         let is_source = is_directory(state, upstream)
-            || user.sub == Sub::of_upstream(&state.config.cluster, &account, None)
-            || mutants::on(Mutant::LinkedAccountUpdatesProfile);
+            || enforce(
+                Mutant::LinkedAccountUpdatesProfile,
+                user.sub == Sub::of_upstream(&state.config.cluster, &account, None),
+            );
         let shown = Some(identity.name.clone());
         let is_other_name = shown == self.string_claim("preferred_username") || identity.name == self.subject;
         let is_address = identity.name.contains('@') && (shown == self.string_claim("email") || !is_other_name);

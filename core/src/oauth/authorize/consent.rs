@@ -12,7 +12,7 @@ use super::redirect::{App, Redirect};
 use super::unverified::evictions;
 use super::{Authorization, AuthorizationRequest};
 use crate::login::{OpenSession, Session};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::oauth::authorization_details;
 use crate::request::{Change, Context, EarlyExit, Outcome, Question, Revocation};
 use crate::state::{Client, Consent, DataKey, Mark, MissingData, Scope, WriteKind};
@@ -75,7 +75,7 @@ impl AuthorizationRequest<'_> {
         let is_allowed = self.progress.as_ref().is_some_and(|progress| progress.is_allowed_by(session));
         // Authorization details stand for a single act, such as a payment. An earlier consent never covers the next one.
         let asks_always = params.prompt_consent || redirect.is_interceptable() || !params.details.is_empty();
-        let is_asked = client.consent_required == Some(true) && !mutants::on(Mutant::ConsentUnasked);
+        let is_asked = trigger(Mutant::ConsentUnasked, client.consent_required == Some(true));
         let asks = is_asked || client.is_self_registered == Some(true) || asks_always;
         let stored = on.state.consent(&session.user, &redirect.key);
         let covers = |stored: &Consent| stored.covers(&requested_consent(on, session, params, redirect));

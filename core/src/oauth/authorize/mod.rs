@@ -38,7 +38,7 @@ use super::grants::{Code, SignIn};
 use super::{Form, sealed};
 use super::{backchannel_logout, pairwise};
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, Context, EarlyExit, Outcome, Question, Work};
 use crate::state::{Activity, Capability, Client, DenialReason, EntryId, McpClientKind, View};
 use crate::time::Wall;
@@ -355,7 +355,7 @@ impl AuthorizationRequest<'_> {
 /// Whether a code may have its issuing node as its arbiter: codes are not strict, and every member can redeem it.
 fn issuer_may_arbitrate(view: &View) -> bool {
     let capability = Capability::ISSUER_ARBITER;
-    let is_universal = view.members_without(capability).is_empty() || mutants::on(Mutant::ArbiterCapabilityIgnored);
+    let is_universal = enforce(Mutant::ArbiterCapabilityIgnored, view.members_without(capability).is_empty());
     !view.config.tokens.strict_codes && view.supports(capability) && is_universal
 }
 

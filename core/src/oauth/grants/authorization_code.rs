@@ -12,7 +12,7 @@ use super::super::sealed::{DecryptError, PayloadKind};
 use super::super::token::GrantedTokens;
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest, access_token, refresh_token};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{mutate, perform};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
 use crate::state::{Capability, ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId};
 use crate::time::Wall;
@@ -116,9 +116,9 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(reject("the authorization code has expired"));
     }
-    if !mutants::on(Mutant::CodeUnjudged) {
+    perform!(CodeUnjudged, {
         code.sign_in.authorize(request)?;
-    }
+    });
     let mut changes = vec![redemption(request, &code, EntryValue::new(&tag))];
     if caller.client.grants.contains("refresh_token") {
         changes.push(list_app(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
@@ -128,12 +128,12 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
         // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So an arbiter has to
         // accept the redemption before there are tokens.
         None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match settled {
-            None if !mutants::on(Mutant::StrictCodeHasty) => return Err(EarlyExit::Work(Work::Settle(changes))),
+            None => perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) }),
             Some(false) => {
                 let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
                 return Err(OAuthError::temporarily_unavailable(error).into());
             }
-            None | Some(true) => {}
+            Some(true) => {}
         },
         None => {}
     }
@@ -150,16 +150,21 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
     };
     match reply {
         ArbiterReply::Claimed(ClaimStatus::Granted) => Ok(()),
-        ArbiterReply::Claimed(ClaimStatus::Spent) if mutants::on(Mutant::SpentCodeNotRevoked) => {
-            Err(invalid("the authorization code has already been used; its tokens have been revoked").into())
+        ArbiterReply::Claimed(ClaimStatus::Spent) => {
+            mutate!(SpentCodeNotRevoked, Err(revoke_reused(request, code)), {
+                Err(invalid("the authorization code has already been used; its tokens have been revoked").into())
+            })
         }
-        ArbiterReply::Claimed(ClaimStatus::Spent) => Err(revoke_reused(request, code)),
         // Nothing shows that the code was used before, so its grant is not revoked.
         ArbiterReply::Claimed(ClaimStatus::Unknown) => {
             Err(reject("the node that issued the code has restarted or discarded it: sign in again"))
         }
-        ArbiterReply::Unreachable if mutants::on(Mutant::UnreachableIssuerGrants) => Ok(()),
         ArbiterReply::Unreachable | ArbiterReply::Majority | ArbiterReply::Issuer(_) => {
+            mutate!(UnreachableIssuerGrants, {
+                if matches!(reply, ArbiterReply::Unreachable) {
+                    return Ok(());
+                }
+            });
             let error = "the node that issued the code is unreachable: sign in again";
             Err(OAuthError::temporarily_unavailable(error).into())
         }
@@ -178,7 +183,7 @@ fn revoke_reused(request: &GrantRequest<'_>, code: &Code) -> EarlyExit<OAuthErro
 /// Verifies a PKCE verifier against its challenge (RFC 7636, section 4.6). Only S256 is supported. A verifier for a
 /// code without a challenge is rejected, to prevent a PKCE downgrade attack (RFC 9700, section 4.8).
 fn verify_pkce(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
-    let Some(challenge) = challenge.filter(|_| verifier.is_some() || !mutants::on(Mutant::VerifierOptional)) else {
+    let Some(challenge) = mutate!(VerifierOptional, challenge, { challenge.filter(|_| verifier.is_some()) }) else {
         return verifier.is_none();
     };
     let is_verifier = |text: &&str| {

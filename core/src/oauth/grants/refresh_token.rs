@@ -20,7 +20,7 @@ use super::super::{Confirmation, OAuthError};
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
 use crate::login::sign_out::sign_out;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{Change, Context, DecisionResult, EarlyExit};
 use crate::state::{
     Capability, CredentialKind, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rejection,
@@ -150,9 +150,11 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
     refresh.sign_in.authorize(request)?;
     let server = refresh.sign_in.mcp_server(on.state)?;
     let allows_reuse = server.is_some_and(|(_, server)| on.state.reuses_mcp_refresh_tokens(server));
-    if !(allows_reuse && mutants::on(Mutant::ReusableRefreshOutlivesRevocation)) {
-        refresh.validate(on)?;
-    }
+    mutate!(ReusableRefreshOutlivesRevocation, refresh.validate(on)?, {
+        if !allows_reuse {
+            refresh.validate(on)?;
+        }
+    });
     let scope = narrow_scope(request, &refresh.sign_in)?;
     // A token that was spent before reuse was allowed stays spent.
     let is_reusable = allows_reuse && on.state.rotation(grant).is_none_or(|last| last.index < refresh.index);
@@ -181,7 +183,7 @@ fn narrow_scope(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, 
         return Ok(granted_scopes(on, caller.client, Some(&sign_in.scope)));
     };
     let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
-    let is_in_grant = |name: &str| has(&sign_in.scope, name) || mutants::on(Mutant::RefreshWidensScope);
+    let is_in_grant = |name: &str| enforce(Mutant::RefreshWidensScope, has(&sign_in.scope, name));
     let was_dropped = |name: &str| has(sign_in.dropped_scope.as_deref().unwrap_or_default(), name);
     let with_defaults = scopes::with_defaults(caller.client, Some(requested), is_in_grant);
     let requested = with_defaults.as_deref().unwrap_or(requested);
@@ -234,11 +236,9 @@ fn open(on: &Context<'_>, presented: &str, decrypted: &DecryptCache) -> Result<R
 fn spend(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
     let (grant, now) = (GrantId(refresh.grant), on.now.wall);
     let RefreshPayload { index, tag, sign_in, .. } = refresh;
-    if mutants::on(Mutant::RefreshNeverSpent) {
-        return Ok(Vec::new());
-    }
+    mutate!(RefreshNeverSpent, { return Ok(Vec::new()) });
     let (owner, expiry) = (Some(CutoffSubject::User(&sign_in.user).entry()), last_token_expiry(sign_in));
-    let is_retry = |when: Wall| now <= when.after(RETRY_WINDOW) && !mutants::on(Mutant::RetryIsTheft);
+    let is_retry = |when: Wall| trigger(Mutant::RetryIsTheft, now <= when.after(RETRY_WINDOW));
     match on.state.rotation(grant) {
         Some(last) if last.index == *index && last.tag == *tag && is_retry(last.when) => Ok(Vec::new()),
         Some(last) if last.index > *index && was_overtaken(on, last.when) => Err(OAuthError::invalid_grant(
@@ -264,8 +264,7 @@ fn spend(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, Earl
 /// two clocks can tell. Then the app itself turned to another node, and no stolen copy was used.
 fn was_overtaken(on: &Context<'_>, last: Wall) -> bool {
     let drift = on.state.config.gossip.max_clock_drift;
-    on.known.waits_since().is_some_and(|requested| requested <= last.after(drift))
-        && !mutants::on(Mutant::RetryIsTheft)
+    trigger(Mutant::RetryIsTheft, on.known.waits_since().is_some_and(|requested| requested <= last.after(drift)))
 }
 
 /// The next refresh token, if there is a new one: always if tokens are rotated, else when half of the idle time has passed.
@@ -310,7 +309,7 @@ pub(in crate::oauth) fn end(
     let refresh = open_own(on, caller, without_envelope(token), decrypted)?;
     refresh.validate(on)?;
     // Each app of a session may send this request. The later ones end only their own grants.
-    if sign_out(on, refresh.sign_in.sid, None).is_some() && !mutants::on(Mutant::RevokedRefreshTokenSignsOut) {
+    if trigger(Mutant::RevokedRefreshTokenSignsOut, sign_out(on, refresh.sign_in.sid, None).is_some()) {
         refresh.sign_in.validate(on, &caller.id)?;
     }
     Ok((refresh.sign_in.sid, revocation(GrantId(refresh.grant), &refresh.sign_in)))

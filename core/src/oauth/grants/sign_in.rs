@@ -19,11 +19,11 @@ use super::access_token::{self, AudienceRef, TokenSubject};
 use super::{GrantRequest, refresh_token};
 use crate::login::Session;
 use crate::login::session::amr;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
     ClaimTarget, Client, CredentialKind, CutoffSubject, DataKey, EntryId, GrantId, KnownCutoffs, Rejection,
-    Requirements, Revocable, Sub, Validity, View, enforce,
+    Requirements, Revocable, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -132,7 +132,7 @@ impl Revocable for (&str, &SignIn) {
             enforce(Mutant::McpCutoffUnread, require.cutoffs(&mcp.subjects(user), &known.of_origin()))?;
         }
         let subjects = CutoffSubject::of_access(user, client);
-        let subjects = &subjects[..subjects.len() - usize::from(mutants::on(Mutant::TakenBackServed))];
+        let subjects = mutate!(TakenBackServed, &subjects[..], { &subjects[..subjects.len() - 1] });
         // An app with the scope `offline_access` outlives the session.
         if sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS) {
             return enforce(Mutant::OfflineOutlivesCutoff, require.cutoffs(subjects, &known));

@@ -10,7 +10,7 @@ use super::super::verify::SignatureCache;
 use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
 use super::access_token::{self, AudienceRef, TokenLimits, TokenSubject};
 use super::{Grant, GrantRequest};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::request::{DecisionResult, EarlyExit};
 use crate::state::{CutoffSubject, DataKey, ExchangeRule, GrantId, KnownCutoffs, Scope};
 
@@ -61,8 +61,7 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
     let user = user.clone().map(|user| TokenUser { userinfo_claims: Vec::new(), ..user });
     let owner = match (&user, claims.grant.as_deref().and_then(jwt::decode_exact)) {
         (Some(user), Some(grant)) => {
-            let (sub, grant) =
-                (&claims.sub, GrantId(if mutants::on(Mutant::ExchangeOwnGrant) { [0; 16] } else { grant }));
+            let (sub, grant) = (&claims.sub, GrantId(mutate!(ExchangeOwnGrant, grant, { [0; 16] })));
             TokenSubject::User { user, resources: &[], sub, grant, known: &known, details: &[] }
         }
         (Some(_) | None, _) => TokenSubject::Service { sub: &claims.sub, known: &known },

@@ -4,11 +4,11 @@
 use minicbor::{Decode, Encode};
 
 use super::is_reserved_scope;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::Context;
 use crate::state::{
     Client, CollectionValue, CredentialKind, CutoffSubject, Requirements, Revocable, Validity, View,
-    canonical_mcp_resource, enforce,
+    canonical_mcp_resource,
 };
 use crate::time::Wall;
 
@@ -97,7 +97,8 @@ pub(in crate::oauth) fn limit_scope(
     records: &[ServerRecord],
     scope: String,
 ) -> Option<String> {
-    if audience.is_empty() || !view.has_mcp_servers() || mutants::on(Mutant::FixedMcpClientKeepsScope) {
+    mutate!(FixedMcpClientKeepsScope, { return Some(scope) });
+    if audience.is_empty() || !view.has_mcp_servers() {
         return Some(scope);
     }
     if audience

@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 
 use super::McpClient;
 use crate::codec;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::oauth::assertion::Assertion;
 use crate::oauth::claims::OFFLINE_ACCESS;
 use crate::oauth::client::{Caller, authenticate};
@@ -88,7 +88,7 @@ impl McpGrant {
         else {
             return Err(view.newer(DataKey::Client(self.server.clone())));
         };
-        match view.denied_mcp_server(user, resource, is_mfa).filter(|_| !mutants::on(Mutant::McpRuleUnread)) {
+        match mutate!(McpRuleUnread, view.denied_mcp_server(user, resource, is_mfa), { None }) {
             Some((server, _)) => Err(view.newer_use(user, server)),
             None => Ok(()),
         }

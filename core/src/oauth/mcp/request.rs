@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::McpGrant;
-use crate::mutants::{self, Mutant};
+use crate::mutants::perform;
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
 use crate::state::{Client, KnownCutoffs, Mark, View};
@@ -58,7 +58,7 @@ impl McpRequest {
     /// other server, and end when the user's access to this one is revoked.
     pub fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
         let mut hash = blake3::Hasher::new();
-        if !mutants::on(Mutant::McpConsentShared) {
+        perform!(McpConsentShared, {
             let known =
                 KnownCutoffs(self.grant.subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect())
                     .to_text();
@@ -68,7 +68,7 @@ impl McpRequest {
             for writes in view.known_marks(&[Mark::App(client), Mark::Access { user, client }]) {
                 hash.update(writes.as_bytes());
             }
-        }
+        });
         let server = hash.finalize().to_hex();
         self.scope.split(' ').chain([""]).map(|scope| format!("{}:{scope}", &server[..32])).collect()
     }

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::{ExternalIdentity, UpstreamFault};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce};
 use crate::oauth::Form;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::sealed::{self, DecryptError, PayloadKind};
@@ -197,8 +197,8 @@ fn auth_time(
         is_old || flow.requires_login && at_s.saturating_add(LEEWAY_S) < flow.started_at.seconds()
     };
     // Without `prompt=login`, the provider may have reused a session of any age.
-    let was_prompted = metadata.supports_prompt("login")
-        && (flow.requires_login || mutants::on(Mutant::SilentUpstreamCountsAsFresh));
+    let was_prompted =
+        metadata.supports_prompt("login") && enforce(Mutant::SilentUpstreamCountsAsFresh, flow.requires_login);
     match claims.get("auth_time").and_then(Value::as_u64) {
         Some(at_s) if is_late(at_s) => {
             Err(UpstreamFault::Untrue("the provider did not ask you to sign in again").into())

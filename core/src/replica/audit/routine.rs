@@ -1,7 +1,7 @@
 //! Lists the routine traffic, whose audit entries stay on their node. The entry of any other request is replicated.
 
 use crate::config::Registration;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{
     CellId, Collection, CollectionValue, Consent, Exposure, ImportedPassword, ImportedSecret, SubjectSalt,
     UpstreamIdentity, View, status,
@@ -54,7 +54,10 @@ pub(super) fn is_routine(state: &View, entry: &AuditEntry, cells: &[CellId]) -> 
         // Unlike a revocation, a sign-out names neither a user nor a session.
         "end_session" => entry.subject.is_empty() && entry.details.is_empty(),
         "register" | "manage_registration" => !matches!(state.config.registration, Registration::Token),
-        _ if mutants::on(Mutant::SyncedUserAuditedLocally) && entry.actor.starts_with("anonymous") => true,
-        action => ACTIONS.contains(&action) && cells.iter().all(|cell| COLLECTIONS.contains(&cell.collection)),
+        action => {
+            let is_routine =
+                ACTIONS.contains(&action) && cells.iter().all(|cell| COLLECTIONS.contains(&cell.collection));
+            mutate!(SyncedUserAuditedLocally, is_routine, { is_routine || entry.actor.starts_with("anonymous") })
+        }
     }
 }

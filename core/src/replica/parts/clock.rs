@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::config::{CLOCK_SETTLING_TIME, MAX_CLOCK_CORRECTION};
 use crate::crdt::{Hlc, HybridClock};
 use crate::gossip::{ClockVote, Gossip, Peer};
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::{Now, Tick, Wall};
 use crate::wire::row::Meta;
 
@@ -131,8 +131,8 @@ impl Clock {
     /// Takes the clock reading of a new event. Returns true if the wall clock has jumped since the previous one.
     pub fn advance(&mut self, now: Now, max_drift: Duration) -> bool {
         let expected = self.now.wall.after(now.tick.since(self.now.tick));
-        let jumps = now.wall.distance(expected) > max_drift
-            && !(mutants::on(Mutant::ClockStepBackUndetected) && now.wall < expected);
+        let jumps = now.wall.distance(expected) > max_drift;
+        let jumps = mutate!(ClockStepBackUndetected, jumps, { jumps && now.wall >= expected });
         if jumps {
             (self.doubts.jumped, self.is_proven) = (true, false);
             (self.stable_since, self.undisputed_since) = (now.tick, now.tick);
@@ -198,12 +198,11 @@ impl Clock {
         let is_plausible = lag <= MAX_CLOCK_CORRECTION;
         self.is_proven |=
             has_majority || (is_plausible && now.tick.since(self.undisputed_since) >= CLOCK_SETTLING_TIME);
-        let outvoted = tally.opposing * 2 > members
-            || (!self.is_proven && tally.proven_opposing >= tally.agreeing)
-            || (mutants::on(Mutant::OneVoteOutvotes) && tally.opposing * 2 >= members);
+        let outvoted = tally.opposing * 2 > members || (!self.is_proven && tally.proven_opposing >= tally.agreeing);
+        let outvoted = mutate!(OneVoteOutvotes, outvoted, { outvoted || tally.opposing * 2 >= members });
         self.is_tied = !outvoted && tally.opposing >= tally.agreeing;
         let is_stable =
-            now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME && !mutants::on(Mutant::StableClockDistrusted);
+            trigger(Mutant::StableClockDistrusted, now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME);
         let is_credible =
             std::mem::take(&mut self.is_accepted) || has_majority || (is_stable && is_plausible && !outvoted);
         self.was_set_back = !has_majority && (self.was_set_back || (is_credible && lag > max_drift));

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES, Sub};
 use crate::time::Tick;
 
@@ -52,13 +52,15 @@ impl OpenCodes {
     pub fn claim(&mut self, claim: &CodeClaim, now: Tick) -> ClaimStatus {
         self.expire(now);
         let Some(code) = self.codes.get_mut(&claim.grant.0) else {
-            return if mutants::on(Mutant::UnknownCodeGranted) { ClaimStatus::Granted } else { ClaimStatus::Unknown };
+            return mutate!(UnknownCodeGranted, ClaimStatus::Unknown, { ClaimStatus::Granted });
         };
-        if code.redemption.is_some() && mutants::on(Mutant::RepeatedClaimRejected) {
-            return ClaimStatus::Spent;
-        }
+        mutate!(RepeatedClaimRejected, {
+            if code.redemption.is_some() {
+                return ClaimStatus::Spent;
+            }
+        });
         let is_first = *code.redemption.get_or_insert(claim.redemption) == claim.redemption;
-        if is_first || mutants::on(Mutant::SpentCodeGranted) { ClaimStatus::Granted } else { ClaimStatus::Spent }
+        if enforce(Mutant::SpentCodeGranted, is_first) { ClaimStatus::Granted } else { ClaimStatus::Spent }
     }
 
     fn expire(&mut self, now: Tick) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::config::Config;
 use crate::crdt::NodeId;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::replica::recovered::LoadedState;
 use crate::state::text::check_name;
 use crate::state::{Capability, CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
@@ -66,8 +66,7 @@ impl Recovery {
         let awaited_since = mark.map(|_| now);
         // Without a cluster key, no node can have been expelled.
         let may_list_expelled = loaded.meta.has_restored_members && config.cluster_key.is_some() && mark.is_some();
-        let member_check =
-            (may_list_expelled && !mutants::on(Mutant::RestoredMembersTrusted)).then(MemberCheck::default);
+        let member_check = trigger(Mutant::RestoredMembersTrusted, may_list_expelled).then(MemberCheck::default);
         Recovery { mark, record, is_record_dirty: stored.is_none(), awaited_since, restored_keys: None, member_check }
     }
 
@@ -159,12 +158,12 @@ impl Recovery {
 fn mark_at_boot(loaded: &LoadedState, node: NodeId, record: Option<&ImportRecord>) -> Option<RecoveryMark> {
     let is_joining = record.is_some_and(|record| record.is_joining);
     let has_never_joined = is_joining && loaded.pinned.is_empty();
-    if loaded.meta.put_back.is_some() && !has_never_joined && !mutants::on(Mutant::RestoredDatabaseUnmarked) {
+    if trigger(Mutant::RestoredDatabaseUnmarked, loaded.meta.put_back.is_some() && !has_never_joined) {
         return Some(RecoveryMark::Restored);
     }
     // Only a replica stores statements beside the identity, so they reveal the loss on a node that an older build ran.
     let had_database = record.is_some() || !loaded.statements.is_empty() || loaded.has_damaged_copy;
-    if loaded.is_new && had_database && !is_joining && !mutants::on(Mutant::LostDatabaseUnmarked) {
+    if trigger(Mutant::LostDatabaseUnmarked, loaded.is_new && had_database && !is_joining) {
         return Some(RecoveryMark::Lost);
     }
     let stored = loaded.records.get(&node).and_then(|own| own.unconfirmed).filter(|mark| mark.blocks_serving());

@@ -12,7 +12,7 @@ use crate::config::MAX_TOKEN_KEYS;
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::gossip::Peer;
 use crate::keys::signing::{self, KeyStep, OwnKey, RotationContext, max_keys};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{JwsSigner, KeyStage, NodeRecord, PublishedKey, Signer, View};
 use crate::time::{Now, Wall};
 use crate::wire::row;
@@ -224,7 +224,7 @@ impl SigningState {
     /// discarded.
     pub fn publish(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
         let own = self.own.iter().map(|key| &key.published);
-        let own = own.filter(|key| key.stage != KeyStage::Active || !mutants::on(Mutant::SignerUnlisted));
+        let own = own.filter(|key| mutate!(SignerUnlisted, true, { key.stage != KeyStage::Active }));
         let all: Vec<&PublishedKey> = own.chain(&self.orphans).collect();
         let of = |algorithm| {
             let keys = all.iter().filter(move |key| key.algorithm() == algorithm);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{ClaimMapping, ClaimSource};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, CLIENT_ROLES, GROUP_NAME, GROUP_PATH, REALM_ROLES, SERVICE_GROUPS};
 use crate::state::{Client, View};
 
@@ -85,7 +85,8 @@ impl View {
 
     /// Whether an edit of a user or a group changes an identity claim at some app.
     pub(in crate::state) fn changes_mapped_identity(&self, before: Attributes<'_>, after: Attributes<'_>) -> bool {
-        if before == after || mutants::on(Mutant::MappedIdentityUnguarded) {
+        mutate!(MappedIdentityUnguarded, { return false });
+        if before == after {
             return false;
         }
         let changes_role_group = |name: &str| {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::rules::{ConflictPolicy, Merger};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, Claims, Client};
 
 /// Each mapping is a unit. `mapped_claims_only` must already be merged.
@@ -13,7 +13,7 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
     let hides = |it: &ClaimMapping| it.source == ClaimSource::Omit || has_defaults && it.claim.is_some();
     for name in BTreeSet::from_iter(ours.claim_mappings.keys().chain(theirs.claim_mappings.keys()).cloned()) {
         let (mut own, other) = (ours.claim_mappings.remove(&name), theirs.claim_mappings.get(&name).cloned());
-        let any = mutants::on(Mutant::RemovedMappingReturns).then(|| own.clone().or(other.clone())).flatten();
+        let any = mutate!(RemovedMappingReturns, None, { own.clone().or(other.clone()) });
         if merger.is_contested("claim_mappings", Some(&name), &mut own, &other) {
             own = match (own, other, merger.rivals) {
                 (Some(own), Some(other), rivals) => common(&own, &other).or_else(|| match rivals {

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use super::siblings::{EDITABLE, EditableKind, Merge};
 use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::state::cell_id::CellName;
 use crate::state::{
     Capability, CellId, Client, Collection, CollectionValue, ExchangeRule, Group, Membership, Profile, Scope,
@@ -171,7 +171,7 @@ impl View {
     /// The value that deletes an object, if emptying its cell is not enough.
     pub(crate) fn deletion_marker(&self, collection: Collection) -> Option<Value> {
         let is_needed = MARKED.contains(&collection) && !self.pinned.is_empty() && self.writes_histories();
-        (is_needed && !mutants::on(Mutant::DeletionLosesMerge)).then(|| Value::from_bytes(MARKER))
+        trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(MARKER))
     }
 
     /// Whether a cell had a deletion marker when the index was last updated.

@@ -9,7 +9,7 @@ use super::rules::{ConflictPolicy, Side};
 use super::{CombinedValue, Editable, changed_fields, changed_units, combine, is_usable};
 use crate::codec;
 use crate::crdt::{Cell, Dot, Sibling};
-use crate::mutants::{self, Mutant};
+use crate::mutants::mutate;
 use crate::state::{
     Client, ClusterPolicies, Collection, ExchangeRule, Group, Profile, Scope, StoredSection, TrustedIssuer, Value,
 };
@@ -121,7 +121,7 @@ fn merge<T: Editable>(versions: &Versions<'_>) -> Option<Merge> {
     let values = decode_all::<T>(versions).filter(|values| values.iter().any(|value| *value != values[0]))?;
     let latest = values.last()?;
     let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect();
-    let Some((merged, _)) = fold(versions, &values).filter(|_| !mutants::on(Mutant::LatestEditWins)) else {
+    let Some((merged, _)) = mutate!(LatestEditWins, fold(versions, &values), { None }) else {
         return Some(Merge { value: None, conflicts: differences(), is_withheld: false });
     };
     let (CombinedValue { mut value, mut conflicts, has_rivals }, former) = (merged, versions.last()?.value);

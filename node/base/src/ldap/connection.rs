@@ -8,7 +8,7 @@ use std::time::Duration;
 use symbolon_core::apps::ldap::{
     Bind, Binding, Dn, LdapResult, ResultCode, RootOptions, START_TLS, Tree, check_available,
 };
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -159,7 +159,7 @@ impl Connection {
 
     async fn handle(&mut self, Request { id, tag, operation }: Request<'_>) -> io::Result<Next> {
         // Any bind, however it fails, ends the previous identity (RFC 4513, section 4).
-        if tag == tag::BIND && !mutants::on(Mutant::LdapFailedBindKeepsIdentity) {
+        if trigger(Mutant::LdapFailedBindKeepsIdentity, tag == tag::BIND) {
             self.binding = None;
         }
         let mut next = Next::Request;

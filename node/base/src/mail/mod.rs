@@ -8,7 +8,7 @@ mod smtp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -156,8 +156,7 @@ impl Mailer {
                 if let Some(first) = first.take() {
                     first.send(outcome == Some("failed")).ok();
                 }
-                let Some(pause) = pauses.next().filter(|_| outcome.is_none() && !mutants::on(Mutant::MailNotRetried))
-                else {
+                let Some(pause) = pauses.next().filter(|_| trigger(Mutant::MailNotRetried, outcome.is_none())) else {
                     return queued.finish(outcome.unwrap_or("failed"), &problem);
                 };
                 let (to, problem, again_in) = (&queued.to, redact(&problem), pause.as_secs());

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
 
 /// How long an attempt runs before the next one starts (RFC 8305, section 5).
@@ -55,7 +55,7 @@ where
         if attempts.is_empty() {
             return Err(error);
         }
-        let has_next = !untried.is_empty() && !mutants::on(Mutant::SilentAddressBlocksHost);
+        let has_next = trigger(Mutant::SilentAddressBlocksHost, !untried.is_empty());
         tokio::select! {
             biased;
             outcome = poll_fn(|context| take_finished(&mut attempts, context)) => match outcome {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::mutate;
 
 use super::{AUTHENTICATING_ACTIONS, AuditSearch, OriginFilter, SUPPRESSED_REFUSALS};
 
@@ -205,8 +205,7 @@ impl SearchableEntry<'_> {
 
     /// Whether the entry is by or about one of these users.
     pub fn involves(&self, wanted: &[String], accounts: &[(String, String)]) -> bool {
-        let users =
-            if mutants::on(Mutant::AuditSearchReadsOnlySubject) { vec![&*self.subject] } else { self.users() };
+        let users = mutate!(AuditSearchReadsOnlySubject, self.users(), { vec![&*self.subject] });
         wanted.iter().any(|user| users.contains(&user.as_str()) && self.is_account(user, accounts))
     }
 

@@ -10,7 +10,7 @@ use symbolon_core::config::Config;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
 use symbolon_core::login::CredentialNotice;
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::mutate;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
@@ -175,9 +175,9 @@ impl Handle {
     /// The reasons why the node is not ready, each as a stable name and a message. Empty if the node is ready.
     pub fn reasons(&self) -> Vec<(&'static str, String)> {
         let mut reasons: Vec<_> = self.view().readiness.reported().cloned().collect();
-        if mutants::on(Mutant::ReadyWhileRefused) {
+        mutate!(ReadyWhileRefused, {
             reasons.clone_from(&self.view().readiness.reasons);
-        }
+        });
         if self.is_down() {
             reasons
                 .push(("store_failed", "the store failed; the replica is restarting from the data on disk".into()));

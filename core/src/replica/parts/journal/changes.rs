@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{DeferredEffect, Journal, RecordRewrite};
 use crate::crdt::{Changes, Delta, Hlc, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::fault::Reject;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::replica::{Row, Table};
 use crate::state::{
     Capability, CellId, CollectionValue, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, NodeRecord, PinnedPeer,
@@ -67,9 +67,9 @@ impl Journal {
     /// Records the cells and vector entries that a merge changed, so that they are written.
     pub fn touch_merged(&mut self, cells: Vec<CellId>, before: &VersionVector) {
         cells.iter().for_each(|key| self.touch_dependents(key));
-        if !mutants::on(Mutant::SettingsAppliedOnlyLocally) {
+        perform!(SettingsAppliedOnlyLocally, {
             cells.iter().for_each(|key| self.head.note_settings(key));
-        }
+        });
         self.pending.cells.extend(cells);
         self.touch_vector(before, false);
     }
@@ -121,10 +121,10 @@ impl Journal {
         let added = self.head.entries.insert(expiry, id, value);
         if let Some(expiry) = self.head.entries.expiry(&id).filter(|_| added) {
             self.purged.entries.remove(&id);
-            if !mutants::on(Mutant::RevocationNotStored) {
+            perform!(RevocationNotStored, {
                 let value = self.head.entries.get(&id).map(|value| row::entry(expiry, value));
                 self.put(Table::Expiring, row::entry_key(id), value);
-            }
+            });
             self.pending.roster |= id.kind == EntryKind::STATEMENT;
             let triggers = &mut self.pending.triggers;
             *(match local {
@@ -236,9 +236,9 @@ impl Journal {
     /// Stores a private key in encrypted form. `None` deletes it.
     pub fn put_secret(&mut self, key: Vec<u8>, secret: Option<&[u8]>) {
         let mut sealed = secret.map(|secret| self.keys.seal_row(&self.crypto, &key, secret));
-        if mutants::on(Mutant::SecretInRow) {
+        mutate!(SecretInRow, {
             sealed = secret.map(<[u8]>::to_vec);
-        }
+        });
         self.put(Table::Secrets, key, sealed);
     }
 
@@ -246,10 +246,7 @@ impl Journal {
     pub fn append_audit(&mut self, line: &AuditEntry, now: Wall) {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::of(now.0 as i64, &bytes));
-        if replicated.is_some()
-            && self.head.supports(Capability::AUDIT_LOG)
-            && !mutants::on(Mutant::AuditEntryNotSent)
-        {
+        if replicated.is_some() && trigger(Mutant::AuditEntryNotSent, self.head.supports(Capability::AUDIT_LOG)) {
             self.head.recent_audit.push(now, &bytes);
             self.pending.triggers.local = true;
         }

@@ -20,7 +20,7 @@ use imbl::OrdMap;
 
 use crate::crdt::{Digest, ReplicaId};
 use crate::crypto::Crypto;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, trigger};
 use crate::replica::recovered::store_digest;
 use crate::replica::{Effect, IdentityKeys, Row, Table, WriteId};
 use crate::state::{CellId, NodeRecord, View};
@@ -289,7 +289,7 @@ impl Journal {
 
     fn cell_row(&self, key: &CellId) -> Row {
         let (row, value) = (row::cell_key(key), self.head.cells.get(key).map(row::cell));
-        let value = match key.collection.is_secret() && !mutants::on(Mutant::SecretInRow) {
+        let value = match trigger(Mutant::SecretInRow, key.collection.is_secret()) {
             true => value.map(|cell| row::sealed_cell(&self.keys.seal_cell(&self.crypto, &row, &cell))),
             false => value,
         };

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::PendingQuestions;
 use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
-use crate::mutants::{self, Mutant};
+use crate::mutants::{Mutant, enforce, trigger};
 use crate::replica::CallId;
 use crate::replica::requests::OpenQuestion;
 use crate::request::Actor;
@@ -70,7 +70,7 @@ impl Pull {
     }
 
     fn needs_answer(&self) -> bool {
-        self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne || mutants::on(Mutant::DeadPeerAwaited)
+        enforce(Mutant::DeadPeerAwaited, self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne)
     }
 
     /// Stops waiting for a peer. `was_ahead` is true if it has data that is still missing here.
@@ -84,7 +84,7 @@ impl Pull {
     /// Does not wait for these unreachable peers, unless the lookup cannot succeed without them.
     pub fn skip(&mut self, peers: &[NodeId]) {
         let is_required = self.wanted.of_all || (self.needs_answer() && peers.len() == self.awaited.len());
-        if !is_required && !mutants::on(Mutant::DeadPeerAwaited) {
+        if trigger(Mutant::DeadPeerAwaited, !is_required) {
             peers.iter().for_each(|node| self.give_up(*node, false));
         }
     }

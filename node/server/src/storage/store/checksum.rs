@@ -5,7 +5,7 @@
 
 use rusqlite::{Connection, OptionalExtension};
 use symbolon_core::crdt::Digest;
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row::{META_KEY, VERSION};
 
@@ -57,7 +57,7 @@ impl Checksums {
         if self.has_records && self.meta.is_none() {
             return Err(corruption("the meta row is missing"));
         }
-        if self.stored.is_some_and(|stored| stored != self.actual) && !mutants::on(Mutant::RowChecksumIgnored) {
+        if trigger(Mutant::RowChecksumIgnored, self.stored.is_some_and(|stored| stored != self.actual)) {
             return Err(corruption("the data does not match its stored checksum"));
         }
         Ok(())

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
 use symbolon_core::wire::row;
 use symbolon_server_base::permissions::OTHERS;
@@ -328,7 +328,7 @@ pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
         _ if source.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHORT_READ) => {
             StoreError::Damaged { path: path.to_owned(), source: corruption("the file is truncated") }
         }
-        _ if contradicts_schema(&source) && !mutants::on(Mutant::RowDamageUnrecognized) => {
+        _ if trigger(Mutant::RowDamageUnrecognized, contradicts_schema(&source)) => {
             StoreError::Damaged { path: path.to_owned(), source }
         }
         _ => StoreError::Sqlite { path: path.to_owned(), source },

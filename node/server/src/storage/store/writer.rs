@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread;
 
 use rusqlite::{Connection, Transaction, TransactionBehavior};
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::mutate;
 use symbolon_core::replica::{Row, StoreVerifier, Table, WriteId};
 use symbolon_core::wire::row::META_KEY;
 use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
@@ -266,10 +266,11 @@ pub(super) fn upsert_sql(table: Table) -> &'static str {
         Table::Cells => "INSERT OR REPLACE INTO cells (key, value) VALUES (?1, ?2)",
         Table::Marks => "INSERT OR REPLACE INTO marks (key, value) VALUES (?1, ?2)",
         Table::Records => "INSERT OR REPLACE INTO records (key, value) VALUES (?1, ?2)",
-        Table::Expiring if mutants::on(Mutant::SqliteKeepsFirstEntry) => {
-            "INSERT OR IGNORE INTO expiring (key, value) VALUES (?1, ?2)"
+        Table::Expiring => {
+            mutate!(SqliteKeepsFirstEntry, "INSERT OR REPLACE INTO expiring (key, value) VALUES (?1, ?2)", {
+                "INSERT OR IGNORE INTO expiring (key, value) VALUES (?1, ?2)"
+            })
         }
-        Table::Expiring => "INSERT OR REPLACE INTO expiring (key, value) VALUES (?1, ?2)",
         Table::Pinned => "INSERT OR REPLACE INTO pinned (key, value) VALUES (?1, ?2)",
         Table::Secrets => "INSERT OR REPLACE INTO secrets (key, value) VALUES (?1, ?2)",
         Table::Meta => "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)",

@@ -15,7 +15,7 @@ use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, NewPasskeyByLink,
     OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session, UseLink,
 };
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Question};
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_server_base::telemetry::SignInMethod;
@@ -101,7 +101,7 @@ impl<'a> LinkHolder<'a> {
         // Pages from older builds name at most their user. A form that names neither may belong to any open link.
         let shown = form.and_then(|form| form.get("username")).filter(|_| id.is_none());
         let is_ambiguous = form.is_some() && id.is_none() && shown.is_none() && links.has_earlier();
-        let link = links.find(id.filter(|_| !mutants::on(Mutant::LinkFormUsesLatestLink)));
+        let link = links.find(mutate!(LinkFormUsesLatestLink, id, { None }));
         let Some(link) = link.filter(|_| !is_ambiguous) else {
             return Err(problem_page(
                 app,

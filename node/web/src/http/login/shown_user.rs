@@ -6,7 +6,7 @@
 
 use axum::response::Response;
 use hyper::StatusCode;
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, trigger};
 
 use crate::http::ApiError;
 use crate::http::middleware::read::FormFields;
@@ -35,5 +35,5 @@ pub(in crate::http) fn check_query(query: Option<&str>, user: &str) -> Result<()
 }
 
 fn other_than<'a>(shown: Option<&'a str>, user: &str) -> Option<&'a str> {
-    shown.filter(|shown| *shown != user && !mutants::on(Mutant::ShownUserUnchecked))
+    shown.filter(|shown| trigger(Mutant::ShownUserUnchecked, *shown != user))
 }

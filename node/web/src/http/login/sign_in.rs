@@ -16,7 +16,7 @@ use symbolon_core::login::{
     RenewedSession, SecondFactorOptions, Session, TRUST_TTL_MS, TrustBrowser, UseLink, VerifySecondFactor,
     audit_user_name,
 };
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, enforce, trigger};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::request::{Actor, Question, WriteConcern, try_from_view};
 use symbolon_core::state::DenialReason;
@@ -313,7 +313,7 @@ impl SignInContext<'_> {
         let logged_in = match self.wants {
             SessionKind::Program | SessionKind::Tokens => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Persistent) => {
-                let stays = kind == SessionKind::Persistent || mutants::on(Mutant::SessionAlwaysPersistent);
+                let stays = enforce(Mutant::SessionAlwaysPersistent, kind == SessionKind::Persistent);
                 let question = IssueBrowserSession { session: logged_in.session, stays };
                 app.ask(self.actor(), question, None).await?.0?
             }
@@ -369,7 +369,7 @@ pub(in crate::http) struct Cookies(Vec<HeaderValue>);
 impl Cookies {
     /// Without "Stay signed in" the session cookie has no lifetime, so the browser discards it when it closes.
     fn new(app: &App, cookie: &str, left_s: u64, stays: bool) -> Cookies {
-        let is_persistent = stays || mutants::on(Mutant::CookieOutlivesBrowser);
+        let is_persistent = enforce(Mutant::CookieOutlivesBrowser, stays);
         Cookies(vec![session_cookie(app, cookie, is_persistent.then_some(left_s))])
     }
 
@@ -463,7 +463,7 @@ impl App {
         max_age_s: Option<u64>,
     ) -> HeaderValue {
         let max_age = max_age_s.map(|seconds| format!("; Max-Age={seconds}")).unwrap_or_default();
-        let is_https = self.origin.starts_with("https://") && !mutants::on(Mutant::CookieInsecureBehindProxy);
+        let is_https = trigger(Mutant::CookieInsecureBehindProxy, self.origin.starts_with("https://"));
         let secure = if self.over_tls || is_https { "; Secure" } else { "" };
         let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/{max_age}");
         let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a sealed cookie is base64url");

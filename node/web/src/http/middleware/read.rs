@@ -12,7 +12,7 @@ use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use serde::de::{DeserializeOwned, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::mutate;
 use symbolon_core::request::{RequiredAcks, WriteConcern};
 use zeroize::Zeroizing;
 
@@ -327,10 +327,9 @@ impl Wait {
     /// Defaults to a brief wait for reachable peers, for changes that revoke access.
     pub(in crate::http) fn or_brief(self) -> Wait {
         match self.wait {
-            Some(_) if mutants::on(Mutant::WaitTimeoutIgnored) => {
+            Some(_) => mutate!(WaitTimeoutIgnored, self, {
                 Wait { timeout_ms: Some(BRIEF_WAIT.as_millis() as u64), ..self }
-            }
-            Some(_) => self,
+            }),
             None => Wait {
                 wait: Some(RequiredAcks::Reachable),
                 timeout_ms: self.timeout_ms.or(Some(BRIEF_WAIT.as_millis() as u64)),

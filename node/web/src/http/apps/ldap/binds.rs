@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn, LdapResult, ResultCode, TreePosition};
 use symbolon_core::login::{AppPasswordDenial, LogIn, audit_client_id, audit_user_name};
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::{Mutant, enforce};
 use symbolon_core::oauth::Authorize;
 use symbolon_core::request::{Actor, Context, Outcome, Question, Unavailable};
 use symbolon_server_base::ldap::Authenticate;
@@ -92,7 +92,7 @@ impl Binds {
     async fn guess(&self, actor: &Actor, bind: Bind, user: Arc<str>) -> Result<Binding, LdapResult> {
         let _place = tokio::time::timeout(QUEUE_TIMEOUT, self.checks.acquire()).await.map_err(|_| BUSY)?;
         let (refill_ms, now) = (GUESS_REFILL_MS * self.app.nodes(), self.app.clock.now().tick);
-        if !self.failures.allows(user.clone(), refill_ms, now) && !mutants::on(Mutant::LdapGuessesUnlimited) {
+        if !enforce(Mutant::LdapGuessesUnlimited, self.failures.allows(user.clone(), refill_ms, now)) {
             self.note_failure(actor, &bind.dn, RATE_LIMITED.message);
             return Err(RATE_LIMITED);
         }

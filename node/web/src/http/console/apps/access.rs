@@ -9,7 +9,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, EditTarget, Precondition, SetDenial};
-use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Receipt};
 use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 
@@ -222,8 +222,7 @@ impl AccessSummary {
     fn rule(&self) -> Value {
         let groups = match self.who {
             "all" => Value::Null,
-            "nobody" if mutants::on(Mutant::ConsoleDenyAllAllowsAll) => Value::Null,
-            "nobody" => json!([]),
+            "nobody" => mutate!(ConsoleDenyAllAllowsAll, json!([]), { Value::Null }),
             _ => json!(self.names()),
         };
         json!({ "for": groups, "second_factor": self.needs_second_factor.then_some("required") })
