@@ -3,10 +3,14 @@
 //! A caller's error is answered with a refusal. A peer's error is a [`Reject`], which is counted and reported. A disk
 //! error stops all writes. An error of our own is an assertion. No error carries a secret.
 
+mod message;
+
 use std::borrow::Cow;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+pub use self::message::Message;
 
 /// A value in a request that is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,12 +20,25 @@ pub struct Invalid {
     pub field: Cow<'static, str>,
     /// What is wrong, or what would be right.
     pub problem: String,
+    /// The problem with its ID and arguments, if it has an ID.
+    pub reason: Option<Box<Message>>,
 }
 
 impl Invalid {
     /// A field with this problem.
     pub fn new(field: impl Into<Cow<'static, str>>, problem: impl Into<String>) -> Invalid {
-        Invalid { field: field.into(), problem: problem.into() }
+        Invalid { field: field.into(), problem: problem.into(), reason: None }
+    }
+
+    /// A field with a problem that has an ID.
+    pub fn with_message(field: &'static str, message: Message) -> Invalid {
+        Invalid { field: field.into(), problem: message.text.clone(), reason: Some(Box::new(message)) }
+    }
+
+    /// The error's message, with its field and any ID.
+    pub fn message(&self) -> Message {
+        let reason = self.reason.as_deref().cloned().unwrap_or_default();
+        Message { field: Some(self.field.to_string()), text: self.to_string(), ..reason }
     }
 }
 

@@ -30,7 +30,7 @@ impl Question for Put {
 fn refused(cluster: &mut Cluster, client: Client) -> Option<(Cow<'static, str>, String)> {
     match cluster.ask(0, CreateClient(client)) {
         Ok(_) => None,
-        Err(Refusal::Invalid(Invalid { field, problem })) => Some((field, problem)),
+        Err(Refusal::Invalid(Invalid { field, problem, .. })) => Some((field, problem)),
         Err(other) => panic!("{other:?}"),
     }
 }
@@ -234,7 +234,7 @@ fn public_keys_are_accepted_in_every_format_and_private_keys_rejected() {
     ];
     for (given, expected) in bad {
         let answer = cluster.ask(0, EditClient { id: id.clone(), profile: json!({ "jwks": given }) });
-        let Err(Refusal::Invalid(Invalid { field, problem })) = answer else { panic!("{given} was taken") };
+        let Err(Refusal::Invalid(Invalid { field, problem, .. })) = answer else { panic!("{given} was taken") };
         assert!(field == "jwks" && problem.contains(expected), "{given}: {problem}");
     }
 }

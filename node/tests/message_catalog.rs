@@ -6,6 +6,7 @@ use std::path::Path;
 use hyper::Request;
 use serde::Deserialize;
 use serde_json::json;
+use symbolon_core::fault::Message;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_server::i18n::{Messages, message_record, messages, recognize};
@@ -18,6 +19,9 @@ use crate::common::{TestNode, directory};
 pub struct Entry {
     #[serde(default)]
     pub id: String,
+    /// The name of its file, without the extension.
+    #[serde(default)]
+    pub file: String,
     pub en: String,
     pub de: String,
     pub fr: String,
@@ -41,7 +45,8 @@ pub fn catalog() -> Vec<Entry> {
         let text = std::fs::read_to_string(&path).expect("text");
         let tables: BTreeMap<String, Entry> =
             toml::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        entries.extend(tables.into_iter().map(|(id, entry)| Entry { id, ..entry }));
+        let file = path.file_stem().expect("a name").to_string_lossy();
+        entries.extend(tables.into_iter().map(|(id, entry)| Entry { id, file: file.to_string(), ..entry }));
     }
     entries
 }
@@ -92,7 +97,7 @@ fn all_sentences_of_an_entry_have_the_same_placeholders() {
 #[test]
 fn current_and_released_sentences_resolve_to_their_own_entry() {
     let (german, french) = (Messages::built_in("de-CH"), Messages::built_in("fr"));
-    for entry in catalog() {
+    for entry in catalog().into_iter().filter(|entry| entry.file != "by_id") {
         for wording in entry.wordings() {
             let sentence = fill_placeholders(wording);
             let found = recognize(&sentence).map(|found| (found.id(), found.is_current()));
@@ -101,6 +106,39 @@ fn current_and_released_sentences_resolve_to_their_own_entry() {
             assert_eq!(french.say(&sentence), fill_placeholders(&entry.fr), "{}", entry.id);
         }
     }
+}
+
+#[test]
+fn the_set_of_messages_recognized_by_text_is_frozen() {
+    // A recipe's sentences are data in its own file, and have no code that could name an ID.
+    let frozen = catalog().into_iter().filter(|entry| entry.file != "by_id" && entry.file != "recipes");
+    let mut ids: Vec<String> = frozen.map(|entry| entry.id).collect();
+    ids.sort();
+    let checksum = ids.join(" ").bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    assert_eq!(
+        (ids.len(), checksum),
+        (1105, 2_031_432_560),
+        "add new messages to by_id.toml, and keep all existing IDs"
+    );
+}
+
+#[test]
+fn new_messages_are_translated_by_id_and_never_by_text() {
+    let german = Messages::built_in("de");
+    for entry in catalog().into_iter().filter(|entry| entry.file == "by_id") {
+        let sentence = fill_placeholders(&entry.en);
+        assert_ne!(recognize(&sentence).map(|found| found.id()), Some(entry.id.as_str()));
+        let args = BTreeMap::from_iter(placeholders(&entry.en).into_iter().map(|name| (name, format!("<{name}>"))));
+        let record = json!({ "id": entry.id, "args": args });
+        assert_eq!(german.say_recorded(&record, &sentence), fill_placeholders(&entry.de));
+    }
+}
+
+#[test]
+fn quoted_arguments_are_escaped_and_never_expanded() {
+    let message = Message::new("example", "{name:?} has {count} groups", &[&"{count}\"\né", &2]);
+    assert_eq!(message.text, r#""{count}\"\né" has 2 groups"#);
+    assert_eq!(message.args, [("name", r#"{count}\"\né"#.to_owned()), ("count", "2".to_owned())]);
 }
 
 #[test]
@@ -167,12 +205,15 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let world = TestNode::start_in(directory(), &options).await;
     world.login("alice", "alice123").await.expect(200);
-    world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404);
+    let error = world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404).json();
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let line = log["lines"].as_array().expect("lines").iter().find(|line| line["refused"].is_string());
     let (line, entry) = (line.expect("a refusal"), released("there is no {what} \"{name}\""));
     let arguments = json!({ "what": released("group").en, "name": "absent" });
     assert_eq!(line["details"]["message"], json!({ "id": entry.id, "args": arguments }), "{line}");
+    assert_eq!(error["reason"], line["details"]["message"]);
+    let invalid = world.json("POST", "/api/admin/clients", Some(json!({ "client_name": "" }))).await.expect(400);
+    assert_eq!(invalid.json()["reason"]["field"], "client_name");
 
     // One entry as a release without IDs stored it, and one whose text only its ID explains.
     let (old, by_id) = (released("the link has ended"), released("a text is needed"));

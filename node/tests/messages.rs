@@ -9,6 +9,8 @@ use source::{Literal, Source};
 use symbolon_server::i18n::{Messages, messages, recognize};
 use symbolon_server::recipes;
 
+use crate::message_catalog::catalog;
+
 /// The source paths that contain user-facing messages.
 const MESSAGE_SOURCES: &[&str] = &[
     "core/src/admin/",
@@ -190,10 +192,32 @@ fn is_current(sentence: &str) -> bool {
 
 #[test]
 fn each_message_has_its_translations() {
-    let missing = untranslated(source::project(), is_current);
+    let by_id = catalog().into_iter().filter(|entry| entry.file == "by_id");
+    let by_id: Vec<String> = by_id.map(|entry| fill_placeholders(&entry.en)).collect();
+    let missing = untranslated(source::project(), |text| is_current(text) || by_id.iter().any(|known| known == text));
     let right =
         "each is the `en` of an entry in node/web/texts/messages/; node/tests/messages.rs lists what no page shows";
     assert!(missing.is_empty(), "these have no translation:\n{}\nright: {right}", missing.join("\n"));
+}
+
+#[test]
+fn carried_ids_match_the_catalog_and_each_new_entry_is_carried() {
+    let (entries, mut carried) = (catalog(), Vec::new());
+    for source in source::project().iter().filter(|source| source.is_rust() && source.path.contains("/src/")) {
+        for call in source.text.split("Message::new(").skip(1).filter(|call| call.trim_start().starts_with('"')) {
+            let literals = source::literals(call);
+            let id = &literals[0].text;
+            let entry = entries.iter().find(|entry| entry.id == *id);
+            let entry = entry.unwrap_or_else(|| panic!("{}: add {id} to by_id.toml", source.path));
+            let expected = entry.en.replace("\"{", "{").replace("}\"", ":?}");
+            let is_constant = source.text.contains(&format!(": &str = {expected:?};"));
+            assert!(is_constant || literals[1].text == expected, "{}: {id} must be {expected:?}", source.path);
+            carried.push(&entry.id);
+        }
+    }
+    for entry in entries.iter().filter(|entry| entry.file == "by_id" && !RETIRED.contains(&entry.en.as_str())) {
+        assert!(carried.contains(&&entry.id), "create {} with Message::new", entry.id);
+    }
 }
 
 #[test]
@@ -244,10 +268,7 @@ fn no_translation_outlives_its_sentence() {
             findings.push(english);
         }
     }
-    assert!(
-        findings.is_empty(),
-        "nobody says these any more: remove them from node/web/texts/messages/: {findings:#?}"
-    );
+    assert!(findings.is_empty(), "nobody says these any more: add them to RETIRED: {findings:#?}");
 }
 
 /// Questions that change nothing, and whose refusal leaves no audit line.

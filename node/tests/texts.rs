@@ -7,9 +7,7 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 use symbolon_server::config::{MAX_LANGUAGES, parse};
-use symbolon_server::i18n::{
-    BUILT_IN, ENGLISH, Languages, MAX_PREFERRED_LANGUAGES, MAX_TEXTS_BYTES, Messages, messages,
-};
+use symbolon_server::i18n::{BUILT_IN, ENGLISH, Languages, MAX_PREFERRED_LANGUAGES, MAX_TEXTS_BYTES, Messages};
 use tempfile::TempDir;
 
 use crate::common::{FORM, TestNode, directory, symbolon};
@@ -238,8 +236,9 @@ fn unknown_and_duplicate_keys_are_warnings() {
 fn messages_keep_placeholders_and_use_local_punctuation() {
     for (language, _) in &BUILT_IN[1..] {
         let known = Messages::built_in(language);
-        for english in messages().filter(|english| !english.contains('{')) {
-            let own = known.find(english).unwrap_or_else(|| panic!("{language} lacks {english:?}"));
+        for entry in catalog().iter().filter(|entry| !entry.en.contains('{')) {
+            let english = &entry.en;
+            let own = known.say_recorded(&json!({ "id": entry.id }), english);
             // Text between backticks is literal input, not prose.
             let prose: String = own.split('`').step_by(2).collect();
             assert!(*language != "fr" || !prose.contains(" :"), "U+202F stands before colons: {own}");

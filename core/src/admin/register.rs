@@ -340,7 +340,7 @@ fn invalid_token(problem: &str) -> OAuthError {
 
 fn to_oauth_error(refusal: impl Into<Refusal>) -> EarlyExit<OAuthError> {
     match refusal.into() {
-        Refusal::Invalid(Invalid { field, problem }) if field.ends_with("redirect_uris") => {
+        Refusal::Invalid(Invalid { field, problem, .. }) if field.ends_with("redirect_uris") => {
             OAuthError::with_code("invalid_redirect_uri", &problem).into()
         }
         other => invalid_metadata(&other.to_string()).into(),

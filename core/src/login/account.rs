@@ -16,7 +16,7 @@ use super::second_factor::use_code;
 use super::session::{self, Session};
 use super::totp;
 use super::webauthn::{self, PublicKeyCredential, RegisteredCredential};
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::mutants::perform;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Receipt, Revocation, Work};
 use crate::state::{
@@ -40,12 +40,11 @@ const SET_UP_LABEL: &[u8] = b"symbolon new authenticator v1";
 
 /// The reason why an account change was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum AccountFault {
     /// The sign-in is too old, or was made without the second factor.
-    #[error("sign in again to make this change, with your second factor if you have one")]
     SignInAgain,
     /// The grace period for setting up a required second factor has ended, or the user's factors were reset.
-    #[error("setting up a second factor requires a link from an administrator")]
     LinkRequired,
     /// A field has an invalid value.
     #[error(transparent)]
@@ -53,6 +52,26 @@ pub enum AccountFault {
     /// A code or a passkey was not accepted, or this node is not ready.
     #[error(transparent)]
     Login(#[from] LoginFault),
+}
+
+impl AccountFault {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            AccountFault::SignInAgain => Message::new(
+                "account_reauthentication_required",
+                "sign in again to make this change, with your second factor if you have one",
+                &[],
+            ),
+            AccountFault::LinkRequired => Message::new(
+                "enrollment_link_required",
+                "setting up a second factor requires a link from an administrator",
+                &[],
+            ),
+            AccountFault::Invalid(inner) => inner.message(),
+            AccountFault::Login(inner) => inner.message(),
+        }
+    }
 }
 
 /// Sets a new password.

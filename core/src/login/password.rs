@@ -10,6 +10,7 @@ use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::Upstream;
+use crate::fault::Message;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Work};
 use crate::state::name::normalize_name;
@@ -38,31 +39,64 @@ pub struct IssuedSession {
 
 /// The reason why a sign-in failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum LoginFault {
     /// The username or password is incorrect, or the user is disabled. The response does not reveal which.
-    #[error("incorrect username or password")]
     BadCredentials,
     /// The second factor is wrong, or was used before.
-    #[error("the code is incorrect or has already been used: enter a new code")]
     WrongCode,
     /// The sign-in attempt has expired, or the account changed after the first factor.
-    #[error("this attempt has timed out or your account has changed: sign in again")]
     TooLate,
     /// A passkey was not accepted.
-    #[error("the passkey was not accepted: {0}")]
     Passkey(&'static str),
     /// The directory that must verify this user is unavailable.
-    #[error("your account cannot be verified because the directory is unreachable: try again later")]
     DirectorySilent,
     /// The password is correct, but must be changed in the directory first.
-    #[error("your password has expired or was reset: change it in the directory first")]
     MustChange,
     /// The password is correct, but the directory account is locked or has expired.
-    #[error("your directory account is locked or has expired")]
     Ended,
     /// This node is not ready to open sessions.
-    #[error("this node is not ready")]
     NotReady,
+}
+
+impl LoginFault {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            LoginFault::BadCredentials => {
+                Message::new("sign_in_credentials_incorrect", "incorrect username or password", &[])
+            }
+            LoginFault::WrongCode => Message::new(
+                "second_factor_code_incorrect",
+                "the code is incorrect or has already been used: enter a new code",
+                &[],
+            ),
+            LoginFault::TooLate => Message::new(
+                "sign_in_attempt_expired",
+                "this attempt has timed out or your account has changed: sign in again",
+                &[],
+            ),
+            LoginFault::Passkey(problem) => {
+                Message::new("passkey_rejected", "the passkey was not accepted: {problem}", &[problem])
+            }
+            LoginFault::DirectorySilent => Message::new(
+                "sign_in_directory_unreachable",
+                "your account cannot be verified because the directory is unreachable: try again later",
+                &[],
+            ),
+            LoginFault::MustChange => Message::new(
+                "sign_in_directory_password_expired",
+                "your password has expired or was reset: change it in the directory first",
+                &[],
+            ),
+            LoginFault::Ended => Message::new(
+                "sign_in_directory_account_locked",
+                "your directory account is locked or has expired",
+                &[],
+            ),
+            LoginFault::NotReady => Message::new("node_not_ready", "this node is not ready", &[]),
+        }
+    }
 }
 
 impl Decision for LogIn {

@@ -7,7 +7,7 @@
 use zeroize::Zeroizing;
 
 use super::MIN_PASSWORD_CHARS;
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
 use crate::state::name::normalize_password;
 use crate::state::{Namespace, Profile, View};
@@ -37,24 +37,50 @@ const SEQUENCES: [&str; 9] = [
 
 /// Why a password is not acceptable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum Weakness {
     /// It has fewer characters than this minimum.
-    #[error("the new password must have at least {0} characters")]
     Short(usize),
     /// It consists mostly of the user's names or email address.
-    #[error("the password is based on the user's name or email address: choose several unrelated words instead")]
     Personal,
     /// It consists mostly of common passwords.
-    #[error("the password is based on a common password: choose several unrelated words instead")]
     Common,
     /// It consists mostly of repetitions and sequences.
-    #[error("the password consists mostly of repetitions or sequences: choose several unrelated words instead")]
     Repetitive,
+}
+
+impl Weakness {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            Weakness::Short(count) => Message::new(
+                "account_password_too_short",
+                "the new password must have at least {count} characters",
+                &[count],
+            ),
+            Weakness::Personal => Message::new(
+                "account_password_personal",
+                "the password is based on the user's name or email address: choose several unrelated words \
+                 instead",
+                &[],
+            ),
+            Weakness::Common => Message::new(
+                "account_password_common",
+                "the password is based on a common password: choose several unrelated words instead",
+                &[],
+            ),
+            Weakness::Repetitive => Message::new(
+                "account_password_repetitive",
+                "the password consists mostly of repetitions or sequences: choose several unrelated words instead",
+                &[],
+            ),
+        }
+    }
 }
 
 impl From<Weakness> for Invalid {
     fn from(weakness: Weakness) -> Invalid {
-        Invalid::new("password", weakness.to_string())
+        Invalid::with_message("password", weakness.message())
     }
 }
 

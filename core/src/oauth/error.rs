@@ -2,6 +2,7 @@
 
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
+use crate::fault::Message;
 use crate::state::Rejection;
 
 /// Seconds after which a client may try again when this node cannot issue tokens.
@@ -23,6 +24,8 @@ pub struct OAuthError {
     pub challenge: bool,
     /// Seconds for a `Retry-After` header.
     pub retry_after_s: Option<u32>,
+    /// The description with its ID and arguments, if it has an ID. It is not sent to the client.
+    pub reason: Option<Box<Message>>,
 }
 
 impl OAuthError {
@@ -38,7 +41,18 @@ impl OAuthError {
 
     fn new(error: &'static str, status: u16, description: &str) -> OAuthError {
         let description = description.chars().map(|c| if is_allowed(c) { c } else { '?' }).collect();
-        OAuthError { error, description, status, challenge: false, retry_after_s: None }
+        OAuthError { error, description, status, challenge: false, retry_after_s: None, reason: None }
+    }
+
+    /// Creates an error whose description has an ID. `kind` is a constructor, such as [`OAuthError::invalid_grant`].
+    pub fn with_message(kind: fn(&str) -> OAuthError, message: Message) -> OAuthError {
+        let error = kind(&message.text);
+        OAuthError { reason: Some(Box::new(message)), ..error }
+    }
+
+    /// The error's message for the audit log, with any ID.
+    pub fn message(&self) -> Message {
+        Message { text: self.to_string(), ..self.reason.as_deref().cloned().unwrap_or_default() }
     }
 
     /// Creates an error with the given code and status 400.

@@ -32,7 +32,7 @@ pub use receipt::{Receipt, RequiredAcks, WriteConcern};
 pub(crate) use revoke::Revocation;
 
 use crate::crypto::Crypto;
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::state::{NameCollision, NameFault, Permission, TokenAccess, TokenDenial, View, WriteKind};
 use crate::time::Now;
 
@@ -125,9 +125,9 @@ impl fmt::Display for Actor {
 
 /// The reason why a requested change was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum Refusal {
     /// The object does not exist.
-    #[error("{what} {name:?} does not exist")]
     NotFound {
         /// The object's type, such as `user`.
         what: &'static str,
@@ -135,7 +135,6 @@ pub enum Refusal {
         name: String,
     },
     /// The item to be created already exists, and was left as it is.
-    #[error("{what} {name:?} already exists (unchanged)")]
     Exists {
         /// The object's type, such as `user`.
         what: &'static str,
@@ -149,10 +148,8 @@ pub enum Refusal {
     #[error(transparent)]
     Forbidden(TokenDenial),
     /// This node may lack revocations, so it cannot validate the request's credential. Another node may.
-    #[error("this node is not ready")]
     Unavailable,
     /// The object is protected against deletion.
-    #[error("{what} {name:?} is protected and cannot be deleted")]
     Protected {
         /// The object's type, such as `user`.
         what: &'static str,
@@ -169,28 +166,53 @@ pub enum Refusal {
 
 /// Why a user may not make an administrative request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum UserDenial {
     /// The user's role is insufficient.
-    #[error("this request requires membership in the administrators' group")]
     Role,
     /// The session or its user is no longer valid.
-    #[error("the session ended while the request was in progress: sign in again")]
     SessionEnded,
     /// The sign-in is too old for a privileged change.
-    #[error(
-        "the policy require_recent_sign_in permits this change only within 15 minutes of a full sign-in: \
-         sign in again, or use an API token"
-    )]
     NotRecent,
     /// The user belongs to a role group, but has exposed credentials.
-    #[error(
-        "this user's role is withheld because the help desk or a restricted API token could have chosen their \
-         credentials: run `symbolon user reset` on a node's host, and use the link that it prints"
-    )]
     RoleWithheld,
     /// A browser's sign-in is too old for a privileged change to an app.
-    #[error("changing how an app identifies users requires a recent sign-in: sign in again")]
     NotRecentForApp,
+}
+
+impl UserDenial {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            UserDenial::Role => Message::new(
+                "administrator_required",
+                "this request requires membership in the administrators' group",
+                &[],
+            ),
+            UserDenial::SessionEnded => Message::new(
+                "session_ended_during_request",
+                "the session ended while the request was in progress: sign in again",
+                &[],
+            ),
+            UserDenial::NotRecent => Message::new(
+                "policy_requires_recent_sign_in",
+                "the policy require_recent_sign_in permits this change only within 15 minutes of a full sign-in: \
+                 sign in again, or use an API token",
+                &[],
+            ),
+            UserDenial::RoleWithheld => Message::new(
+                "role_groups_denied_as_withheld",
+                "this user's role is withheld because the help desk or a restricted API token could have chosen \
+                 their credentials: run `symbolon user reset` on a node's host, and use the link that it prints",
+                &[],
+            ),
+            UserDenial::NotRecentForApp => Message::new(
+                "app_identity_requires_recent_sign_in",
+                "changing how an app identifies users requires a recent sign-in: sign in again",
+                &[],
+            ),
+        }
+    }
 }
 
 impl From<NameFault> for Refusal {
@@ -204,6 +226,26 @@ impl From<NameFault> for Refusal {
 }
 
 impl Refusal {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            Refusal::NotFound { what, name } => {
+                Message::new("object_not_found", "{what} {name:?} does not exist", &[what, name])
+            }
+            Refusal::Exists { what, name } => {
+                Message::new("object_already_exists", "{what} {name:?} already exists (unchanged)", &[what, name])
+            }
+            Refusal::Invalid(inner) => inner.message(),
+            Refusal::Forbidden(inner) => inner.message(),
+            Refusal::Unavailable => Message::new("node_not_ready", "this node is not ready", &[]),
+            Refusal::Protected { what, name } => {
+                Message::new("object_protected", "{what} {name:?} is protected and cannot be deleted", &[what, name])
+            }
+            Refusal::Denied(inner) => inner.message(),
+            Refusal::Collision(inner) => inner.message(),
+        }
+    }
+
     /// Creates a [`Refusal::NotFound`].
     pub fn not_found(what: &'static str, name: impl Into<String>) -> Refusal {
         Refusal::NotFound { what, name: name.into() }

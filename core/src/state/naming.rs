@@ -12,7 +12,7 @@ use super::{
     AppRule, CollectionValue, Credential, Group, Mark, Membership, Namespace, Profile, Sub, UserRange,
     UsersFileMarker, View, status,
 };
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
 
 /// Usernames that apps, operating systems or mail servers (RFC 2142) treat as privileged.
@@ -70,15 +70,31 @@ pub enum NameFault {
 
 /// Why a name that no user or group has is unavailable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum NameCollision {
     /// Another user signs in with this address.
-    #[error("the username {0:?} is another user's verified email address: choose a different name")]
     Address(String),
     /// The group with this key has the same normalized name.
-    #[error(
-        "the name differs from that of group {0:?} only in case or spacing: use that group, or choose a different name"
-    )]
     Group(String),
+}
+
+impl NameCollision {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            NameCollision::Address(name) => Message::new(
+                "username_is_address",
+                "the username {name:?} is another user's verified email address: choose a different name",
+                &[name],
+            ),
+            NameCollision::Group(name) => Message::new(
+                "group_name_similar",
+                "the name differs from that of group {name:?} only in case or spacing: use that group, or choose \
+                 a different name",
+                &[name],
+            ),
+        }
+    }
 }
 
 impl From<Invalid> for NameFault {
@@ -249,7 +265,7 @@ impl View {
 fn username(typed: &str, by: Claimant<'_>) -> Result<String, Invalid> {
     match by {
         Claimant::UsersFile => check_name("user", typed).map(|()| typed.to_owned()),
-        Claimant::Rename(_) => new_login_name(typed).map_err(|invalid| Invalid::new("name", invalid.problem)),
+        Claimant::Rename(_) => new_login_name(typed).map_err(|invalid| Invalid { field: "name".into(), ..invalid }),
         Claimant::Visitor => new_login_name(typed).and_then(|name| check_visitor_characters(&name).map(|()| name)),
         Claimant::Administrator | Claimant::Automation | Claimant::Directory | Claimant::Provider(_) => {
             new_login_name(typed)

@@ -6,6 +6,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use super::{ApiToken, View};
+use crate::fault::Message;
 use crate::mutants::{Mutant, enforce};
 
 /// The role of an API token.
@@ -74,22 +75,50 @@ pub struct TokenAccess {
 
 /// Why a valid token may not make a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.message().text)]
 pub enum TokenDenial {
     /// The token's own role is insufficient.
-    #[error("the API token's role does not permit this request")]
     Role,
     /// The token's role is sufficient, but its owner's is not.
-    #[error("the API token's owner no longer has the role that this request requires")]
     OwnerRole,
     /// The token lacks a grant.
-    #[error("this request requires an API token that was created with the grant `{}`", .0.name())]
     Grant(TokenGrant),
     /// The token ended while its request was waiting.
-    #[error("the API token expired or was revoked while the request was in progress")]
     Inactive,
     /// The request needs a user or the operator.
-    #[error("API tokens cannot make this request: sign in as an administrator, or run the command on a node's host")]
     Never,
+}
+
+impl TokenDenial {
+    /// The error's message, with its ID and arguments.
+    pub fn message(&self) -> Message {
+        match self {
+            TokenDenial::Role => {
+                Message::new("api_token_role_insufficient", "the API token's role does not permit this request", &[])
+            }
+            TokenDenial::OwnerRole => Message::new(
+                "api_token_owner_role_insufficient",
+                "the API token's owner no longer has the role that this request requires",
+                &[],
+            ),
+            TokenDenial::Grant(grant) => Message::new(
+                "api_token_grant_missing",
+                "this request requires an API token that was created with the grant `{grant}`",
+                &[&grant.name()],
+            ),
+            TokenDenial::Inactive => Message::new(
+                "api_token_ended_during_request",
+                "the API token expired or was revoked while the request was in progress",
+                &[],
+            ),
+            TokenDenial::Never => Message::new(
+                "api_token_not_allowed",
+                "API tokens cannot make this request: sign in as an administrator, or run the command on a node's \
+                 host",
+                &[],
+            ),
+        }
+    }
 }
 
 impl TokenRole {

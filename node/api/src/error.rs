@@ -1,5 +1,7 @@
 //! The body of error responses.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,4 +12,21 @@ pub struct ErrorBody {
     pub error: String,
     /// A description for users. Its wording may change between versions.
     pub message: String,
+    /// The message in a form for programs. Absent from some errors, and from the responses of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<ErrorReason>,
+}
+
+/// The parts of an error message that do not depend on its wording.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ErrorReason {
+    /// The stable message ID, such as `object_already_exists`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The values of the message's placeholders, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub args: BTreeMap<String, String>,
+    /// The request field that is invalid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
 }

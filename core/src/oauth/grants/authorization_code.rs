@@ -12,6 +12,7 @@ use super::super::sealed::{DecryptError, PayloadKind};
 use super::super::token::GrantedTokens;
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest, access_token, refresh_token};
+use crate::fault::Message;
 use crate::mutants::{mutate, perform};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
 use crate::state::{Capability, ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId};
@@ -101,7 +102,12 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
         return Err(reject(explained!("redirect_uri does not match the authorization request", near_miss)));
     }
     if !verify_pkce(form.get("code_verifier"), code.challenge.as_ref()) {
-        return Err(reject("code_verifier does not match the authorization request's code_challenge"));
+        let message = Message::new(
+            "code_verifier_mismatch",
+            "code_verifier does not match the authorization request's code_challenge",
+            &[],
+        );
+        return Err(OAuthError::with_message(OAuthError::invalid_grant, message).into());
     }
     if code.dpop_jkt.is_some() && code.dpop_jkt.as_deref() != request.dpop_jkt() {
         return Err(reject("the DPoP proof must use the same key as the authorization request"));

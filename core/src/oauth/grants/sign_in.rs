@@ -17,6 +17,7 @@ use super::super::token_user::TokenUser;
 use super::super::{OAuthError, UnsignedJwt, client_alg, pairwise, signer_for};
 use super::access_token::{self, AudienceRef, TokenSubject};
 use super::{GrantRequest, refresh_token};
+use crate::fault::Message;
 use crate::login::Session;
 use crate::login::session::amr;
 use crate::mutants::{Mutant, enforce, mutate};
@@ -116,7 +117,8 @@ fn mcp_refusal() -> OAuthError {
 }
 
 fn ended_error() -> OAuthError {
-    OAuthError::invalid_grant("the user's session has ended or access was revoked")
+    let message = Message::new("grant_user_signed_out", "the user's session has ended or access was revoked", &[]);
+    OAuthError::with_message(OAuthError::invalid_grant, message)
 }
 
 /// A sign-in with the key of its client.

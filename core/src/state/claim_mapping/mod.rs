@@ -388,10 +388,12 @@ impl Client {
                 );
                 return Err(Invalid::new("claim_mappings", problem));
             }
-            mapping.check().map_err(|it| Invalid::new(format!("claim_mappings.{name}.{}", it.field), it.problem))?;
+            mapping
+                .check()
+                .map_err(|it| Invalid { field: format!("claim_mappings.{name}.{}", it.field).into(), ..it })?;
         }
         let subject = self.service_subject.as_deref().map_or(Ok(()), FormerSubjects::check_subject);
-        subject.map_err(|invalid| Invalid::new("service_subject", invalid.problem))?;
+        subject.map_err(|invalid| Invalid { field: "service_subject".into(), ..invalid })?;
         attributes::check("service_attributes", self.service_attributes.as_ref())?;
         attributes::check("keycloak_scope_roles", self.keycloak_scope_roles.as_ref())
     }

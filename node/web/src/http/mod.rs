@@ -30,6 +30,7 @@ use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Request, Version};
 use symbolon_core::crypto::{Crypto, SigningKey};
+use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
@@ -261,9 +262,10 @@ impl server::Respond for Responder {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
             };
-            if let Some(content) = response.extensions_mut().remove::<error::ErrorContent>() {
+            if let Some(mut content) = response.extensions_mut().remove::<error::ErrorContent>() {
                 origin::log_rejection(&self.app, &content);
                 if let Some(reader) = reader {
+                    content.message = reader.text.localize(&content.reason).into_owned();
                     response = problem::error_as_page(&response, &content, &reader);
                 }
             }
@@ -402,24 +404,22 @@ impl App {
     }
 
     /// Asks a question that changes nothing in most cases. A refusal leaves a line in the audit trail.
-    async fn ask_audited<Q, T, E>(&self, actor: Actor, question: Q) -> Result<Result<T, E>, Unavailable>
+    async fn ask_audited<Q, T>(&self, actor: Actor, question: Q) -> Result<Result<T, OAuthError>, Unavailable>
     where
-        Q: Question<Answer = Result<T, E>>,
-        E: std::fmt::Display,
+        Q: Question<Answer = Result<T, OAuthError>>,
     {
         self.ask_audited_as(actor, question, |_, subject| subject.to_owned()).await
     }
 
     /// Like [`App::ask_audited`]. `redact` converts the question's subject into the form that the audit trail records.
-    async fn ask_audited_as<Q, T, E>(
+    async fn ask_audited_as<Q, T>(
         &self,
         actor: Actor,
         question: Q,
         redact: fn(&View, &str) -> String,
-    ) -> Result<Result<T, E>, Unavailable>
+    ) -> Result<Result<T, OAuthError>, Unavailable>
     where
-        Q: Question<Answer = Result<T, E>>,
-        E: std::fmt::Display,
+        Q: Question<Answer = Result<T, OAuthError>>,
     {
         let answer = request::try_from_view(&question, &self.handle.view(), self.clock.now(), &self.crypto);
         let (answer, subject) = match answer {
@@ -433,7 +433,7 @@ impl App {
         if let Err(error) = &answer
             && Q::is_worth_a_line(&answer)
         {
-            self.note_refusal(&actor, Q::NAME, redact(&self.handle.view(), &subject), &error.to_string());
+            self.note_error(&actor, Q::NAME, redact(&self.handle.view(), &subject), &error.message());
         }
         Ok(answer)
     }

@@ -1,5 +1,5 @@
-//! The built-in message catalog, which recognizes an English sentence as a message ID with arguments. The format of
-//! its files is described in `messages.rs`.
+//! The built-in message catalog. It finds messages by ID, and recognizes a frozen set of them by their English text.
+//! The format of its files is described in `messages.rs`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,9 +7,14 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use symbolon_core::fault::Message;
 
 use super::pattern::Pattern;
 
+/// The messages that are found only by ID. Add new messages here.
+const BY_ID: &str = include_str!("../../texts/messages/by_id.toml");
+
+/// The messages that are also recognized by text. Only `recipes.toml` may grow.
 const FILES: &[&str] = &[
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
@@ -113,15 +118,26 @@ pub fn recognize(english: &str) -> Option<RecognizedMessage<'_>> {
 pub fn message_record(english: &str) -> Option<Value> {
     let certain = CATALOG.recognize(english, |found| !found.is_ambiguous);
     let found = certain.or_else(|| CATALOG.recognize(english, |found| found.is_current))?;
-    let mut record = json!({ "id": found.id() });
-    if !found.arguments.is_empty() {
-        let arguments: BTreeMap<&str, &str> = found.arguments.iter().copied().collect();
+    Some(build_record(found.id(), &found.arguments, found.prefix))
+}
+
+/// Like [`message_record`], from the ID and arguments that a message carries. `None` if it has no ID.
+pub(crate) fn carried_record(message: &Message) -> Option<Value> {
+    let arguments: Vec<(&str, &str)> = message.args.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let prefix = message.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
+    Some(build_record(message.id?, &arguments, &prefix))
+}
+
+fn build_record(id: &str, arguments: &[(&str, &str)], prefix: &str) -> Value {
+    let mut record = json!({ "id": id });
+    if !arguments.is_empty() {
+        let arguments: BTreeMap<&str, &str> = arguments.iter().copied().collect();
         record["args"] = json!(arguments);
     }
-    if !found.prefix.is_empty() {
-        record["prefix"] = json!(found.prefix);
+    if !prefix.is_empty() {
+        record["prefix"] = json!(prefix);
     }
-    Some(record)
+    record
 }
 
 /// Whether this is the name of a field or an error, which is never translated.
@@ -132,20 +148,20 @@ pub(super) fn is_name(name: &str) -> bool {
 impl Catalog {
     fn load() -> Catalog {
         let mut catalog = Catalog::default();
-        for file in FILES {
+        for (file, is_recognized) in FILES.iter().map(|file| (*file, true)).chain([(BY_ID, false)]) {
             let entries: BTreeMap<String, EntryText> = toml::from_str(file).expect("the message catalog is valid");
             for (id, text) in entries {
-                catalog.add(id, text);
+                catalog.add(id, text, is_recognized);
             }
         }
         catalog.patterns.sort_by_key(|wording| (Reverse(wording.pattern.literal_bytes()), !wording.is_current));
         catalog
     }
 
-    fn add(&mut self, id: String, text: EntryText) {
+    fn add(&mut self, id: String, text: EntryText, is_recognized: bool) {
         let entry = self.entries.len();
         let released = text.released.as_ref().filter(|released| **released != text.en);
-        for sentence in [&text.en].into_iter().chain(released) {
+        for sentence in [&text.en].into_iter().chain(released).filter(|_| is_recognized) {
             let wording = Wording { entry, pattern: Pattern::parse(sentence), is_current: *sentence == text.en };
             if !wording.pattern.names.is_empty() {
                 self.patterns.push(wording.clone());

@@ -12,8 +12,8 @@
 //!
 //! * The table name is the message ID: snake_case, and unique across all files. Audit entries and operators' language
 //!   files refer to it, so never change or reuse it.
-//! * `en` is the sentence exactly as the code formats it. It is matched against the code's output at run time, so the
-//!   code that produces a message does not name its ID.
+//! * `en` is the sentence exactly as the code formats it. New messages belong in `by_id.toml`, and the code names their
+//!   IDs with `Message::new`. The sentences in the other files are also matched against text that has no ID.
 //! * `released` is the sentence of the releases that had no message IDs, and is absent from later messages. Their audit
 //!   entries, their nodes and language files written for them use it, so never change or remove it.
 //! * All sentences of an entry have the same placeholders. A placeholder's name consists of lowercase letters, and it

@@ -15,6 +15,9 @@ mod sentence;
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
+use symbolon_core::fault::Message;
+
+pub(crate) use self::catalog::carried_record;
 pub use self::catalog::{RecognizedMessage, message_record, recognize};
 pub use self::languages::{Languages, MAX_PREFERRED_LANGUAGES};
 pub use self::messages::{Messages, messages, translation_template};
@@ -55,6 +58,11 @@ impl Texts {
     /// Translates an English message, such as the reason for a refusal.
     pub(crate) fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
         self.messages.say(english)
+    }
+
+    /// Translates an error's message, by its ID if it has one.
+    pub(crate) fn localize<'a>(&self, message: &'a Message) -> Cow<'a, str> {
+        self.messages.say_recorded(&carried_record(message).unwrap_or_default(), &message.text)
     }
 
     /// Translates a message from the audit log, by its ID if the entry has one.

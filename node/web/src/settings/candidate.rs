@@ -215,7 +215,7 @@ fn apply(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result
 fn logo(key: &'static str, base64: &str) -> Result<SiteLogo, Invalid> {
     let bytes = STANDARD.decode(base64.split_ascii_whitespace().collect::<String>());
     let logo = SiteLogo { bytes: bytes.map_err(|_| Invalid::new(key, "must be an image file in base64"))? };
-    logo.check().map_err(|invalid| Invalid::new(key, invalid.problem))?;
+    logo.check().map_err(|invalid| Invalid { field: key.into(), ..invalid })?;
     Logo::parse(&logo.bytes, state::MAX_SITE_LOGO_BYTES).map_err(|problem| Invalid::new(key, problem))?;
     Ok(logo)
 }

@@ -105,7 +105,7 @@ async fn create(AccountForm(person, form): AccountForm) -> Result<Response, Earl
     let created = person.apply(question).await.map_err(|error| match error.status {
         400 => {
             let text = &person.app.text;
-            let problem = text.say(&error.message);
+            let problem = text.localize(&error.reason);
             // The prefix is the name of a field in the core, which the form does not show.
             let problem = text.account.refused(problem.split_once(": ").map_or(&*problem, |(_, rest)| rest));
             (StatusCode::BAD_REQUEST, person.page("open=app-password", Some(problem))).into_response()

@@ -258,7 +258,7 @@ impl AccountOwner {
             .await?;
         let answer = answer?;
         if let Err(fault) = &answer {
-            self.app.note_refusal(&actor, Q::NAME, self.session.user.clone(), &fault.to_string());
+            self.app.note_error(&actor, Q::NAME, self.session.user.clone(), &fault.message());
         }
         Ok((answer?, receipt))
     }
@@ -301,7 +301,7 @@ impl AccountOwner {
             503 => unavailable_page(&self.app, &error.message),
             401 => self.show_error(self.app.text.account.too_late()),
             status => {
-                let page = self.show_error(self.app.text.account.refused(&*self.app.text.say(&error.message)));
+                let page = self.show_error(self.app.text.account.refused(&*self.app.text.localize(&error.reason)));
                 if status == 429 { (StatusCode::TOO_MANY_REQUESTS, page).into_response() } else { page }
             }
         }

@@ -9,6 +9,7 @@ use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_core::admin::EditTarget;
+use symbolon_core::fault::Message;
 use symbolon_core::login::{
     CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
     RequestEmailChange, SetDisplayName,
@@ -127,9 +128,10 @@ impl AccountOwner {
     }
 
     fn refuse_field(&self, form: &str, error: &ApiError) -> Response {
-        let Some(reason) = error.message.strip_prefix(&format!("{form}: ")) else { return self.refuse(error) };
+        let Some(problem) = error.problem_of(&[form]) else { return self.refuse(error) };
+        let reason = Message { field: None, text: problem.to_owned(), ..Message::clone(&error.reason) };
         let text = &self.app.text;
-        self.reopen(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.say(reason)))
+        self.reopen(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.localize(&reason)))
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use serde_json::{Value, json};
 use symbolon_api::audit::AuditLog;
 use symbolon_core::admin::API_TOKEN_PREFIX;
+use symbolon_core::fault::Message;
 use symbolon_core::login::{Session, audit_client_id};
 use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
 use symbolon_core::request::{Actor, Question, Receipt, Unavailable};
@@ -19,7 +20,7 @@ use super::routing::{Need, Routes};
 use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::openapi::integer_in;
-use crate::i18n::{Messages, message_record};
+use crate::i18n::{Messages, carried_record, message_record, recognize};
 
 /// The rate limit for audit entries about rejections: the burst size, and the refill time per entry in milliseconds.
 const REFUSAL_RATE: (u64, u64) = (100, 100);
@@ -67,10 +68,15 @@ pub(in crate::http) fn split_error_code(refused: &str) -> (&str, &str) {
         .unwrap_or(("", refused))
 }
 
-/// The reason for a refusal as this version words it. An older version may have recorded it.
-pub(in crate::http) fn in_current_wording(refused: &str) -> String {
-    let (_, why) = split_error_code(refused);
-    format!("{}{}", &refused[..refused.len() - why.len()], Messages::default().say(why))
+/// The message record of an entry's refusal, and the ID of its first clause. The record of a compound reason identifies
+/// only the appended hint, and a truncated reason has no record.
+pub(in crate::http) fn identify_refusal(line: &Value) -> (Value, Option<&'static str>) {
+    let (_, why) = split_error_code(line["refused"].as_str().unwrap_or_default());
+    // Older versions recorded only the text, in their own wording.
+    let why = Messages::default().say(why);
+    let record = line["details"].get(MESSAGE_DETAIL).cloned().or_else(|| message_record(&why));
+    let first_clause = why.split_once(": ").and_then(|(clause, _)| recognize(clause)).map(|found| found.id());
+    (record.unwrap_or_default(), first_clause)
 }
 
 pub(super) fn routes() -> Routes {
@@ -176,12 +182,17 @@ impl App {
 
     /// Writes an audit entry for a rejected request, subject to the rate limit.
     pub(in crate::http) fn note_refusal(&self, actor: &Actor, action: &'static str, subject: String, why: &str) {
+        self.note_error(actor, action, subject, &Message::without_id(why));
+    }
+
+    /// Like [`App::note_refusal`], and records the message's ID and arguments.
+    pub(in crate::http) fn note_error(&self, actor: &Actor, action: &'static str, subject: String, why: &Message) {
         if let Some(left_out) = self.refusals.answers.admit(self.clock.now().tick) {
             self.write_refusal(left_out, actor, action, subject, why);
         }
     }
 
-    fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, mut subject: String, why: &str) {
+    fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, mut subject: String, why: &Message) {
         // The subject is often the request's path, in which a caller may have put a whole API token instead of its ID.
         if let Some(start) = subject.find(API_TOKEN_PREFIX) {
             subject.truncate(start + API_TOKEN_PREFIX.len());
@@ -194,8 +205,10 @@ impl App {
             };
             self.handle.note(&line, self.now());
         }
-        let why = shorten(why.to_owned());
-        let (message, refused) = (message_record(split_error_code(&why).1), Some(why));
+        let text = shorten(why.text.clone());
+        // The arguments of a truncated message could exceed the size limit of an entry.
+        let carried = carried_record(why).filter(|_| text == why.text);
+        let (message, refused) = (carried.or_else(|| message_record(split_error_code(&text).1)), Some(text));
         let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
         self.note_entry(
             actor,
@@ -212,7 +225,7 @@ impl App {
         {
             let client = audit_client_id(&self.handle.view(), &client);
             tracing::warn!(client, why, left_out, "rejected a post-logout redirect URI");
-            self.write_refusal(left_out, &actor, CheckLogoutRedirect::NAME, client, &why);
+            self.write_refusal(left_out, &actor, CheckLogoutRedirect::NAME, client, &Message::without_id(&why));
         }
     }
 
@@ -221,7 +234,7 @@ impl App {
         if let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick) {
             let client = audit_client_id(&self.handle.view(), client);
             tracing::warn!(client, why, left_out, "rejected a SAML request");
-            self.write_refusal(left_out, actor, Authorize::NAME, client, &why);
+            self.write_refusal(left_out, actor, Authorize::NAME, client, &Message::without_id(&why));
         }
     }
 
@@ -247,7 +260,7 @@ impl App {
                 None => why,
             };
             tracing::warn!(client, why, left_out, "rejected an authorization request");
-            self.write_refusal(left_out, &actor, Authorize::NAME, client, &why);
+            self.write_refusal(left_out, &actor, Authorize::NAME, client, &Message::without_id(&why));
         }
         Ok(answered)
     }

@@ -130,7 +130,7 @@ async fn apply_steps(
     match change(&app, admin, ApplySteps { run, steps }, &wait.or_brief()).await {
         Ok(((), receipt)) => Ok(with_receipt((), &receipt)),
         Err(error) if error.message.split(':').next() == Some(ApplySteps::OUTDATED) => {
-            Err(ApiError::new(409, "conflict", error.message))
+            Err(ApiError::with_message(409, "conflict", *error.reason))
         }
         Err(error) => Err(error),
     }

@@ -152,6 +152,6 @@ async fn write_batch(
 
 /// Records a refusal in the audit log.
 fn refuse(app: &App, actor: &Actor, source: String, refusal: Refusal) -> ApiError {
-    app.note_refusal(actor, Import::NAME, source, &refusal.to_string());
+    app.note_error(actor, Import::NAME, source, &refusal.message());
     refusal.into()
 }

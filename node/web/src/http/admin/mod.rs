@@ -61,6 +61,7 @@ use hyper::http::request::Parts;
 use serde::Serialize;
 use symbolon_api::receipt::{self, WithReceipt};
 use symbolon_core::admin::{Conditional, OnBehalfOf, Precondition, Principal};
+use symbolon_core::fault::Message;
 use symbolon_core::login::{AccountFault, Session};
 use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::{Activity, Permission, View};
@@ -156,10 +157,10 @@ impl Admin {
     fn require(&self, app: &App, path: &str, needed: &[Permission]) -> Result<(), ApiError> {
         let Err(refusal) = self.principal().require(&app.handle.view(), app.now(), needed) else { return Ok(()) };
         let why = match &refusal {
-            Refusal::Denied(UserDenial::Role) => "not an administrator".to_owned(),
-            other => other.to_string(),
+            Refusal::Denied(UserDenial::Role) => Message::without_id("not an administrator"),
+            other => other.message(),
         };
-        app.note_refusal(&self.0, "administer", path.to_owned(), &why);
+        app.note_error(&self.0, "administer", path.to_owned(), &why);
         Err(refusal.into())
     }
 
@@ -168,7 +169,7 @@ impl Admin {
         if self.1.as_ref().is_none_or(|session| session.may_grant_privileges(&app.handle.view(), app.now())) {
             return Ok(());
         }
-        app.note_refusal(&self.0, "administer", path.to_owned(), &AccountFault::SignInAgain.to_string());
+        app.note_error(&self.0, "administer", path.to_owned(), &AccountFault::SignInAgain.message());
         Err(ApiError::new(403, "sign_in_again", message))
     }
 }
@@ -185,7 +186,7 @@ where
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
     {
-        app.note_refusal(&actor, Q::NAME, subject, &refusal.to_string());
+        app.note_error(&actor, Q::NAME, subject, &refusal.message());
     }
     Ok((answer?, receipt))
 }

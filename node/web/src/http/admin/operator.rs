@@ -12,6 +12,7 @@ use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use sha2::{Digest, Sha256};
 use symbolon_api::configuration;
+use symbolon_core::fault::Message;
 use symbolon_core::link::RequestTarget;
 use symbolon_core::login::operator::{self, OperatorProof, PREFLIGHT_HEADER, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
@@ -110,6 +111,7 @@ async fn authenticate(app: &App, header: &str, request: Request) -> Result<Reque
 fn verify(app: &App, header: &str, signed: &operator::Request<'_>) -> Result<OperatorProof, ApiError> {
     let view = app.handle.view();
     let key = view.nodes.get(&view.identity.node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));
-    let key = key.ok_or_else(|| ApiError::new(503, "unavailable", STILL_STARTING).retry())?;
+    let starting = || Message::new("node_starting_try_again", STILL_STARTING, &[]);
+    let key = key.ok_or_else(|| ApiError::with_message(503, "unavailable", starting()).retry())?;
     operator::verify(header, signed, &*key, app.now()).map_err(|why| ApiError::new(401, "not_the_operator", why))
 }

@@ -164,13 +164,13 @@ async fn save_all(
 ) -> Result<Receipt, ApiError> {
     let saved = change(app, admin, SaveSettings { updates, same_users }, &wait.or_brief()).await;
     saved.map(|((), receipt)| receipt).map_err(|error| {
-        let code = match error.message.split_once(": ").map(|(field, _)| field) {
+        let code = match error.reason.field.as_deref() {
             Some(SaveSettings::UNCONFIRMED) => "same_users_required",
             Some(SaveSettings::UNSUPPORTED) => "older_nodes",
             Some(SaveSettings::OUTDATED) => "conflict",
             _ => return error,
         };
-        ApiError::new(409, code, error.message)
+        ApiError::with_message(409, code, *error.reason)
     })
 }
 
@@ -253,7 +253,8 @@ async fn local_updates(app: &App, names: Vec<SectionName>) -> Result<Vec<Section
     let read = move || {
         let mut updates = Vec::new();
         for name in names {
-            let qualified = |invalid: Invalid| Invalid::new(format!("{name}.{}", invalid.field), invalid.problem);
+            let qualified =
+                |invalid: Invalid| Invalid { field: format!("{name}.{}", invalid.field).into(), ..invalid };
             updates.extend(settings.local_candidate(&name).map_err(qualified)?.map(Candidate::into_update));
         }
         Ok::<_, Refusal>(updates)

@@ -337,7 +337,7 @@ pub(in crate::http) async fn link_for(
     let mailed_to = match email {
         Some(email) if is_helper => {
             let sent = app.mail_help_desk_link(question(), &email).await;
-            sent.inspect_err(|error| app.note_refusal(&actor, MakeLink::NAME, subject.clone(), &error.message))?;
+            sent.inspect_err(|error| app.note_error(&actor, MakeLink::NAME, subject.clone(), &error.reason))?;
             Some(email)
         }
         // An administrator sees the link in any case, and can hand it over if the mail is not sent.

@@ -241,7 +241,7 @@ async fn transfer(console: Console, PathParams(id): PathParams, request: Request
     Ok(match console.change(question, &Wait::default()).await {
         Ok(((), receipt)) => console.done(LIST, "saved", &receipt),
         Err(error) => {
-            let problem = error.message.trim_start_matches("owner: ").to_owned();
+            let problem = error.problem_of(&["owner"]).unwrap_or(&error.message).to_owned();
             reject_form(&TransferPage { owner: typed, problem, ..transfer_page(&console, &id)? })
         }
     })

@@ -263,7 +263,7 @@ impl Console {
     }
 
     fn translated(&self, mut error: super::ApiError) -> super::ApiError {
-        error.message = self.app.text.say(&error.message).into_owned();
+        error.message = self.app.text.localize(&error.reason).into_owned();
         error
     }
 

@@ -107,8 +107,7 @@ async fn save(console: &Console, namespace: Namespace, key: &str, edit: Arc<Edit
     match renamed {
         Ok(((), receipt)) => Ok(console.done(&home(namespace, key), "saved", &receipt)),
         Err(error) => {
-            let without_field = ["name: ", "nodes: "].iter().find_map(|field| error.message.strip_prefix(field));
-            let problem = without_field.unwrap_or(&error.message).to_owned();
+            let problem = error.problem_of(&["name", "nodes"]).unwrap_or(&error.message).to_owned();
             Ok(reject_form(&RenamePage {
                 typed,
                 problem,

@@ -210,7 +210,7 @@ impl SignInContext<'_> {
                 Ok(Ok(self.complete(logged_in, LogInWithPasskey::NAME).await?))
             }
             Err(fault) => {
-                self.app.note_refusal(&self.actor(), LogInWithPasskey::NAME, owner, &fault.to_string());
+                self.app.note_error(&self.actor(), LogInWithPasskey::NAME, owner, &fault.message());
                 Ok(Err(fault))
             }
         }

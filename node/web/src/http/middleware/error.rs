@@ -4,8 +4,8 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderValue, PRAGMA, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
-use symbolon_api::error::ErrorBody;
-use symbolon_core::fault::Reject;
+use symbolon_api::error::{ErrorBody, ErrorReason};
+use symbolon_core::fault::{Message, Reject};
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{Refusal, Unavailable, UserDenial};
@@ -19,6 +19,8 @@ pub struct ApiError {
     pub(in crate::http) status: u16,
     pub(in crate::http) error: &'static str,
     pub(in crate::http) message: String,
+    /// The message in English, with any ID and field. `message` may have been translated since.
+    pub(in crate::http) reason: Box<Message>,
     retry: bool,
 }
 
@@ -27,6 +29,7 @@ pub struct ApiError {
 pub(in crate::http) struct ErrorContent {
     pub(in crate::http) error: &'static str,
     pub(in crate::http) message: String,
+    pub(in crate::http) reason: Box<Message>,
 }
 
 /// Whether somebody reads the answer in a browser. Scripts of pages, and other programs, want JSON.
@@ -38,7 +41,18 @@ pub(in crate::http) fn accepts_html(headers: &HeaderMap) -> bool {
 impl ApiError {
     /// Creates an error with a status, a stable name and a message.
     pub fn new(status: u16, error: &'static str, message: impl Into<String>) -> ApiError {
-        ApiError { status, error, message: message.into(), retry: false }
+        ApiError::with_message(status, error, Message { text: message.into(), ..Message::default() })
+    }
+
+    /// Like [`ApiError::new`], for a message that has an ID or a field.
+    pub(in crate::http) fn with_message(status: u16, error: &'static str, message: Message) -> ApiError {
+        ApiError { status, error, message: message.text.clone(), reason: Box::new(message), retry: false }
+    }
+
+    /// The message without the field's name, if the error is about one of these fields.
+    pub(in crate::http) fn problem_of(&self, fields: &[&str]) -> Option<&str> {
+        let field = self.reason.field.as_deref().filter(|field| fields.contains(field))?;
+        self.message.strip_prefix(field)?.strip_prefix(": ")
     }
 
     pub(in crate::http) fn retry(self) -> ApiError {
@@ -48,20 +62,20 @@ impl ApiError {
 
 impl From<Refusal> for ApiError {
     fn from(refusal: Refusal) -> ApiError {
-        let message = refusal.to_string();
+        let message = refusal.message();
         match refusal {
-            Refusal::NotFound { .. } => ApiError::new(404, "not_found", message),
-            Refusal::Exists { .. } | Refusal::Collision(_) => ApiError::new(409, "exists", message),
-            Refusal::Protected { .. } => ApiError::new(409, "protected", message),
-            Refusal::Forbidden(_) => ApiError::new(403, "insufficient_permission", message),
+            Refusal::NotFound { .. } => ApiError::with_message(404, "not_found", message),
+            Refusal::Exists { .. } | Refusal::Collision(_) => ApiError::with_message(409, "exists", message),
+            Refusal::Protected { .. } => ApiError::with_message(409, "protected", message),
+            Refusal::Forbidden(_) => ApiError::with_message(403, "insufficient_permission", message),
             Refusal::Denied(UserDenial::Role | UserDenial::RoleWithheld) => {
-                ApiError::new(403, "not_an_admin", message)
+                ApiError::with_message(403, "not_an_admin", message)
             }
             Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent | UserDenial::NotRecentForApp) => {
-                ApiError::new(403, "sign_in_again", message)
+                ApiError::with_message(403, "sign_in_again", message)
             }
-            Refusal::Unavailable => ApiError::new(503, "unavailable", message).retry(),
-            Refusal::Invalid(_) => ApiError::new(400, "invalid", message),
+            Refusal::Unavailable => ApiError::with_message(503, "unavailable", message).retry(),
+            Refusal::Invalid(_) => ApiError::with_message(400, "invalid", message),
         }
     }
 }
@@ -78,25 +92,27 @@ impl From<Unavailable> for ApiError {
 
 impl From<LoginFault> for ApiError {
     fn from(fault: LoginFault) -> ApiError {
+        let message = fault.message();
         match fault {
-            LoginFault::BadCredentials => ApiError::new(401, "bad_credentials", fault.to_string()),
-            LoginFault::WrongCode => ApiError::new(401, "bad_code", fault.to_string()),
-            LoginFault::TooLate => ApiError::new(401, "too_late", fault.to_string()),
-            LoginFault::Passkey(_) => ApiError::new(401, "bad_passkey", fault.to_string()),
-            LoginFault::DirectorySilent => ApiError::new(503, "directory_silent", fault.to_string()).retry(),
-            LoginFault::MustChange => ApiError::new(403, "password_must_change", fault.to_string()),
-            LoginFault::Ended => ApiError::new(403, "account_ended", fault.to_string()),
-            LoginFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retry(),
+            LoginFault::BadCredentials => ApiError::with_message(401, "bad_credentials", message),
+            LoginFault::WrongCode => ApiError::with_message(401, "bad_code", message),
+            LoginFault::TooLate => ApiError::with_message(401, "too_late", message),
+            LoginFault::Passkey(_) => ApiError::with_message(401, "bad_passkey", message),
+            LoginFault::DirectorySilent => ApiError::with_message(503, "directory_silent", message).retry(),
+            LoginFault::MustChange => ApiError::with_message(403, "password_must_change", message),
+            LoginFault::Ended => ApiError::with_message(403, "account_ended", message),
+            LoginFault::NotReady => ApiError::with_message(503, "unavailable", message).retry(),
         }
     }
 }
 
 impl From<AccountFault> for ApiError {
     fn from(fault: AccountFault) -> ApiError {
+        let message = fault.message();
         match fault {
-            AccountFault::SignInAgain => ApiError::new(403, "sign_in_again", fault.to_string()),
-            AccountFault::LinkRequired => ApiError::new(403, "link_required", fault.to_string()),
-            AccountFault::Invalid(_) => ApiError::new(400, "invalid", fault.to_string()),
+            AccountFault::SignInAgain => ApiError::with_message(403, "sign_in_again", message),
+            AccountFault::LinkRequired => ApiError::with_message(403, "link_required", message),
+            AccountFault::Invalid(_) => ApiError::with_message(400, "invalid", message),
             AccountFault::Login(fault) => fault.into(),
         }
     }
@@ -119,14 +135,24 @@ impl From<Reject> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let body = ErrorBody { error: self.error.to_owned(), message: self.message.clone() };
+        let Message { id, args, field, .. } = &*self.reason;
+        let reason = (id.is_some() || field.is_some()).then(|| ErrorReason {
+            id: id.map(str::to_owned),
+            args: args.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
+            field: field.clone(),
+        });
+        let body = ErrorBody { error: self.error.to_owned(), message: self.message.clone(), reason };
         let mut response = Json(body).into_response();
         *response.status_mut() = status(self.status);
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         if self.retry {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(RETRY_S));
         }
-        response.extensions_mut().insert(ErrorContent { error: self.error, message: self.message });
+        response.extensions_mut().insert(ErrorContent {
+            error: self.error,
+            message: self.message,
+            reason: self.reason,
+        });
         response
     }
 }

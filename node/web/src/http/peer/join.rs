@@ -72,7 +72,7 @@ async fn join(
     let actor = Actor::Anonymous(peer.ip().to_string());
     let (answer, _) = app.ask(actor.clone(), question, None).await?;
     if let Err(refusal) = &answer {
-        app.note_refusal(&actor, Join::NAME, subject.clone(), &refusal.to_string());
+        app.note_error(&actor, Join::NAME, subject.clone(), &refusal.message());
     }
     answer?;
     let payload = welcome(&app, &info, csr.as_ref());

@@ -1,11 +1,13 @@
 //! Explains in plain words why a sign-in at an app failed, and how to fix it. The audit trail has the protocol's error.
 
+use serde_json::Value;
 use symbolon_core::state::Client;
 
 use super::Console;
 use super::launch_url::{display_host, segment};
+use crate::http::admin::audit_log::{identify_refusal, split_error_code};
 use crate::http::console::audit_format::url_safe;
-use crate::i18n::{SafeHtml, recognize};
+use crate::i18n::SafeHtml;
 
 /// The scopes that every app may ask for, written as in an app's settings.
 const USUAL_SCOPES: &str = "openid profile email";
@@ -51,29 +53,24 @@ pub(super) enum FailureCause {
 }
 
 impl FailureCause {
-    /// Derives the cause from the text of a refusal in the audit log. The text must have the current wording, which
-    /// `in_current_wording` gives to the entries of older versions.
-    pub(super) fn of(reason: &str) -> FailureCause {
-        let (error, why) = reason.split_once(": ").unwrap_or(("", reason));
-        let no_pkce = "PKCE is required: send code_challenge with code_challenge_method=S256";
-        match (error, why) {
-            _ if recognize(reason)
-                .is_some_and(|message| message.id() == "post_logout_redirect_uri_not_registered") =>
-            {
-                FailureCause::PostLogoutUri(address_in(reason))
-            }
-            _ if reason.contains("the redirect URI is not registered for this client") => {
+    /// Derives the cause from the OAuth error code and the message ID of an audit entry.
+    pub(super) fn of(line: &Value) -> FailureCause {
+        let reason = line["refused"].as_str().unwrap_or_default();
+        let (record, first_clause) = identify_refusal(line);
+        let id = first_clause.filter(|id| matches!(*id, "redirect_uri_not_registered" | "redirect_uri_mismatch"));
+        match (split_error_code(reason).0, id.or(record["id"].as_str()).unwrap_or_default()) {
+            (_, "post_logout_redirect_uri_not_registered") => FailureCause::PostLogoutUri(address_in(reason)),
+            (_, "redirect_uri_not_registered" | "redirect_uri_register_hint" | "redirect_uri_near_miss") => {
                 FailureCause::RedirectUri(address_in(reason))
             }
-            (_, "the redirect_uri parameter is missing" | "redirect_uri is missing") => FailureCause::NoRedirectUri,
+            (_, "redirect_uri_parameter_missing") => FailureCause::NoRedirectUri,
+            (_, "field_missing") if record["args"]["name"] == "redirect_uri" => FailureCause::NoRedirectUri,
             ("invalid_client", _) => FailureCause::ClientAuthentication,
             ("invalid_scope", _) => FailureCause::Scope,
-            ("invalid_request", _) if why.starts_with(no_pkce) => FailureCause::Pkce,
-            (_, "code_verifier does not match the authorization request's code_challenge") => FailureCause::Verifier,
-            _ if why.starts_with("redirect_uri does not match the authorization request") => {
-                FailureCause::RedirectUriMismatch
-            }
-            (_, "the user's session has ended or access was revoked") => FailureCause::SignedOut,
+            (_, "pkce_required" | "pkce_required_unless_optional") => FailureCause::Pkce,
+            (_, "code_verifier_mismatch") => FailureCause::Verifier,
+            (_, "redirect_uri_mismatch") => FailureCause::RedirectUriMismatch,
+            (_, "grant_user_signed_out") => FailureCause::SignedOut,
             ("invalid_grant", _) => FailureCause::Code,
             ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => FailureCause::Flow,
             ("temporarily_unavailable", _) => FailureCause::NotReady,

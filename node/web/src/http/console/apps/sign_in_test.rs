@@ -19,7 +19,6 @@ use super::launch_url::{segment, start_url};
 use super::settings::{app_not_found, missing_claim_warnings};
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::admin::audit_log::in_current_wording;
 use crate::http::admin::cluster_audit::{self, AuditRequest};
 use crate::http::console::audit_format::{Refusal, describe_denial};
 use crate::http::console::parameter;
@@ -132,7 +131,7 @@ async fn explain<'a>(
     line: &Value,
     frame: &Frame,
 ) -> Option<FailedAttempt<'a>> {
-    let (at, reason) = (frame.time(entry_time(line)), line["refused"].as_str().unwrap_or_default());
+    let at = frame.time(entry_time(line));
     if let Some(user) = denied_user(console, line) {
         let may_now = why::check_access(console, user, app.0).await.is_ok_and(|verdict| verdict.may_use());
         return (!may_now).then(|| FailedAttempt {
@@ -142,7 +141,7 @@ async fn explain<'a>(
             is_own: true,
         });
     }
-    let cause = FailureCause::of(&in_current_wording(reason));
+    let cause = FailureCause::of(line);
     let exact = Some(Refusal::of(&console.app.text, line));
     (!cause.is_fixed(app.1)).then(|| FailedAttempt { at, trouble: cause.explain(console, app), exact, is_own: true })
 }

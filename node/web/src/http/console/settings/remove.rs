@@ -43,7 +43,9 @@ async fn remove(console: Console, method: Method, form: Form) -> Page {
         match admin::settings::remove(&console.app, admin, &form.section(), &Wait::default().or_page_default()).await
         {
             Ok(receipt) => console.done(form.area.path(), "deleted", &receipt),
-            Err(error) => reject_form(&question(&console, &form, console.app.text.say(&error.message).into_owned())),
+            Err(error) => {
+                reject_form(&question(&console, &form, console.app.text.localize(&error.reason).into_owned()))
+            }
         },
     )
 }

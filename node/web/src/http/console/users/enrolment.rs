@@ -32,7 +32,7 @@ async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Respon
     match edit.commit(|unchanged| enrolment_link_for(&console.app, admin.with_precondition(unchanged), name)).await {
         Ok(made) => Ok(link::show(console, name, &made, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
-            let problem = error.message.strip_prefix("link: ").unwrap_or(&error.message);
+            let problem = error.problem_of(&["link"]).unwrap_or(&error.message);
             Ok(reject_form(&question(console, name, console.app.text.say(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),

@@ -85,7 +85,7 @@ async fn submit(console: Console, request: Request) -> Result<Response, Response
     outcome.map_err(|error| {
         let problem = match error.status {
             413 => console.app.text.import.too_large(MAX_FILE_BYTES >> 20, MAX_USERS, MAX_PASSWORDS).plain(),
-            _ => console.app.text.say(&error.message).into_owned(),
+            _ => console.app.text.localize(&error.reason).into_owned(),
         };
         with_status(error.status, &UploadPage { frame: console.frame(MenuItem::People, ""), problem })
     })

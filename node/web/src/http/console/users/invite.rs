@@ -146,9 +146,9 @@ pub(super) async fn invite(console: Console, request: Request) -> Result<Respons
             Ok(link::invite_new_user(&console, &name, &receipt).await)
         }
         Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
-        Err(error) if error.message.starts_with("user: ") => {
-            refuse(typed, FormProblem::new("username", error.message["user: ".len()..].to_owned()))
-        }
-        Err(error) => refuse(typed, FormProblem::of(&error, &["name", "email"])),
+        Err(error) => match error.problem_of(&["user"]) {
+            Some(problem) => refuse(typed, FormProblem::new("username", problem.to_owned())),
+            None => refuse(typed, FormProblem::of(&error, &["name", "email"])),
+        },
     }
 }

@@ -65,7 +65,7 @@ async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Respon
         Ok(issued) => Ok(show(console, name, &issued, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
             authorize(console, name)?;
-            let problem = error.message.strip_prefix("link: ").unwrap_or(&error.message);
+            let problem = error.problem_of(&["link"]).unwrap_or(&error.message);
             Ok(reject_form(&confirmation_page(console, name, console.app.text.say(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),

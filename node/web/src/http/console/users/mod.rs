@@ -178,10 +178,10 @@ impl FormProblem {
         FormProblem { field: field.to_owned(), text }
     }
 
-    /// Errors begin with the name of the field, if one is to blame.
+    /// Assigns the error to its field, if that is one of `fields`.
     fn of(error: &ApiError, fields: &[&str]) -> FormProblem {
-        match error.message.split_once(": ") {
-            Some((field, text)) if fields.contains(&field) => FormProblem::new(field, text.to_owned()),
+        match error.reason.field.as_deref().zip(error.problem_of(fields)) {
+            Some((field, text)) => FormProblem::new(field, text.to_owned()),
             _ => FormProblem::new("", error.message.clone()),
         }
     }
