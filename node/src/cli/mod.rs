@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use symbolon_api::error::ErrorBody;
 
 use self::ask_password::{ask_new_password, ask_password};
 use symbolon_server::config::{self, ConfigProblem, Settings, docs};
@@ -105,6 +106,8 @@ enum ConfigCommand {
 enum Failure {
     /// The caller's mistake: exit code 2.
     Usage(String),
+    /// A node rejected the request: exit code 1.
+    Rejected(Box<ErrorBody>),
     /// Anything else: exit code 1.
     Failed(String),
     /// The change was applied, but replicated to fewer peers than requested: exit code 3.
@@ -118,6 +121,7 @@ impl Failure {
     fn message(&self) -> &str {
         match self {
             Failure::Usage(message) | Failure::Failed(message) | Failure::Unreplicated(message) => message,
+            Failure::Rejected(error) => &error.message,
             Failure::Negative => "",
         }
     }
@@ -196,6 +200,7 @@ fn finish(outcome: Result<(), Failure>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(Failure::Usage(message)) => report(&message, 2),
+        Err(Failure::Rejected(error)) => report(&error.message, 1),
         Err(Failure::Failed(message)) => report(&message, 1),
         Err(Failure::Unreplicated(message)) => report(&message, 3),
         Err(Failure::Negative) => ExitCode::from(4),

@@ -12,7 +12,7 @@ use super::fields::FOR;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
 use super::recipes::load_recipe;
 use super::settings::{common_values, print_filled, print_notes, print_settings, use_realm_urls};
-use super::{AppliedChange, WaitArgs, change, clients, replication_note, show, submit};
+use super::{AppliedChange, WaitArgs, change, clients, rejection, replication_note, show, submit};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
 use symbolon_server::recipes::connect::{self, ConnectRequest, id_and_prefix, slug};
@@ -278,8 +278,9 @@ pub(super) async fn register(
     let endpoint = ("POST", "/api/admin/clients");
     let registered = submit(node, endpoint, Some(&Value::Object(profile)), wait).await;
     let applied = registered.map_err(|failure| match failure {
-        Failure::Failed(message) if is_duplicate(&message) => Failure::Failed(format!(
-            "{message}; choose a different name, for example: symbolon app add {id}-2 …{recipe}"
+        Failure::Rejected(error) if error.error == "exists" => Failure::Failed(format!(
+            "{}; choose a different name, for example: symbolon app add {id}-2 …{recipe}",
+            error.message
         )),
         other => other,
     })?;
@@ -303,7 +304,8 @@ async fn restrict(
 ) -> Result<Option<AppliedChange>, Failure> {
     let path = format!("/api/admin/clients/{}", segment(id));
     match submit(node, ("PATCH", &path), Some(&json!({ FOR: groups })), wait).await {
-        Err(Failure::Failed(problem)) if problem.starts_with("for: ") => {
+        Err(Failure::Rejected(error)) if rejection::invalid_field(&error) == Some(FOR) => {
+            let problem = error.message;
             let groups = Vec::from_iter(groups.iter().cloned()).join(",");
             eprintln!(
                 "symbolon: warning: {id} has no access rule: {problem}; to set it later, run `symbolon app set {id} \
@@ -313,11 +315,6 @@ async fn restrict(
         }
         other => other.map(Some),
     }
-}
-
-/// Whether a node refused a client because its ID is in use. The wording depends on the node's version.
-fn is_duplicate(message: &str) -> bool {
-    message.contains("already exists") || message.contains("exists already")
 }
 
 /// The IDs of the additional clients that an app's recipe registered.

@@ -10,6 +10,7 @@ use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, now};
+use super::rejection::lacks_parameter;
 use super::show::{self, column, field};
 use super::{query_string, time_args};
 use crate::cli::Failure;
@@ -114,15 +115,15 @@ impl AuditArgs {
         };
         let mut silent = Vec::new();
         let mut reply = match fetch(&query_string(&query)).await {
-            Err(Failure::Failed(reason)) if reason.contains("unknown field `nodes`") && self.node.is_none() => {
+            Err(Failure::Rejected(error)) if lacks_parameter(&error, "nodes") && self.node.is_none() => {
                 silent.push(warning("the other nodes", "this node runs an older version"));
                 fetch(&query_string(&AuditQuery { nodes: None, ..query })).await?
             }
-            Err(Failure::Failed(reason)) if self.failures && reason.contains("unknown field `failures`") => {
+            Err(Failure::Rejected(error)) if self.failures && lacks_parameter(&error, "failures") => {
                 let reason = "this node runs an older version that does not support --failures: use an upgraded node";
                 return Err(Failure::Failed(reason.into()));
             }
-            Err(Failure::Failed(reason)) if reason.contains("user: unknown query parameter") => {
+            Err(Failure::Rejected(error)) if lacks_parameter(&error, "user") => {
                 let reason = "this node runs an older version that does not support --user: use an upgraded node";
                 return Err(Failure::Failed(reason.into()));
             }

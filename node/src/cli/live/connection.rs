@@ -23,13 +23,13 @@ use symbolon_core::uri;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
+use super::rejection;
 use super::saved_session::SavedSession;
 use crate::cli::identity::with_identity_key;
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, locate, settings, variable};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 use symbolon_server::crypto::{identity, provider as crypto};
-use symbolon_server::http::STILL_STARTING;
 use symbolon_server::net::client::{Client, NodeResponse, Trust};
 use symbolon_server::runtime::clock;
 
@@ -41,8 +41,6 @@ const CA_VARIABLE: &str = "SYMBOLON_CA";
 /// How long to wait for a newly started node to load its identity, and how often to poll it.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
-/// [`STILL_STARTING`] as nodes of older versions word it.
-const LEGACY_STARTING_MESSAGE: &str = "this node has only just begun: try again in a moment";
 
 /// Which node is asked, and how it answers.
 #[derive(clap::Args)]
@@ -206,7 +204,7 @@ impl RemoteNode {
     pub(super) fn reply(&self, endpoint: (&str, &str), response: NodeResponse) -> Result<Reply, Failure> {
         // 502 means that this node is healthy, but a server that it called failed.
         if let (400..=499 | 502, Ok(error)) = (response.status, ErrorBody::deserialize(&response.body)) {
-            return Err(Failure::Failed(error.message));
+            return Err(Failure::Rejected(Box::new(error)));
         }
         let response = response.success(&self.origin).map_err(Failure::Failed)?;
         Ok(Reply::new(&self.origin, endpoint, response.body))
@@ -239,8 +237,8 @@ impl RemoteNode {
                 .send_if(condition, &self.origin, endpoint, body.map(json_body))
                 .await
                 .map_err(Failure::Failed)?;
-            let is_starting = ErrorBody::deserialize(&response.body)
-                .is_ok_and(|error| [STILL_STARTING, LEGACY_STARTING_MESSAGE].contains(&error.message.as_str()));
+            let is_starting =
+                ErrorBody::deserialize(&response.body).is_ok_and(|error| rejection::is_starting(&error));
             if !is_starting || started.elapsed() > STARTUP_TIMEOUT {
                 return Ok(response);
             }

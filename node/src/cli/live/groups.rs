@@ -176,8 +176,8 @@ impl MemberArgs {
             };
             let path = format!("/api/admin/users/{}/groups/{}", segment(user), segment(group));
             let mut applied = match submit(node, (method, &path), None, wait).await {
-                Err(Failure::Failed(error)) => {
-                    errors.push(error);
+                Err(failure @ (Failure::Rejected(_) | Failure::Failed(_))) => {
+                    errors.push(failure.message().to_owned());
                     continue;
                 }
                 applied => applied?,

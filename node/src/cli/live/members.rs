@@ -21,6 +21,7 @@ use super::changed::SinceArgs;
 use super::connection::{RemoteNode, now, segment};
 use super::issuer_warning::IssuerWarning;
 use super::password::{self, MAX_REQUIRED_CHARS};
+use super::rejection::invalid_field;
 use super::show::{self, column, field};
 use super::{WaitArgs, change, invitations};
 use crate::cli::{Failure, ask_password};
@@ -369,7 +370,8 @@ async fn reset_administrator(node: &RemoteNode, name: &str) -> Result<(), Failur
         let update = UserBody { password: Some(password.clone()), ..UserBody::default() };
         match node.ask(("PATCH", &user), Some(&json!(update))).await {
             Ok(_) => break,
-            Err(failure) if chars < MAX_REQUIRED_CHARS && failure.message().starts_with("password: ") => {}
+            Err(Failure::Rejected(error))
+                if chars < MAX_REQUIRED_CHARS && invalid_field(&error) == Some("password") => {}
             Err(failure) => return Err(failure),
         }
     }

@@ -33,6 +33,7 @@ mod password;
 mod protocol_apps;
 mod recipes;
 mod recovery;
+mod rejection;
 mod saml;
 mod saved_session;
 mod settings;

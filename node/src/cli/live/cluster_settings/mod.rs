@@ -172,8 +172,8 @@ async fn save(
 /// Adds the flag to an error that asks for the API's field `same_users`.
 fn with_flag_name(failure: Failure) -> Failure {
     match failure {
-        Failure::Failed(message) if message.contains("same_users") => {
-            Failure::Failed(format!("{message}\nto confirm, repeat the command with --same-users"))
+        Failure::Rejected(error) if error.error == "same_users_required" => {
+            Failure::Failed(format!("{}\nto confirm, repeat the command with --same-users", error.message))
         }
         other => other,
     }
