@@ -14,6 +14,7 @@ mod compat;
 pub mod config;
 pub mod crdt;
 pub mod crypto;
+pub mod dn;
 pub mod envelope;
 pub mod fault;
 pub mod gossip;

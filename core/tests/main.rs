@@ -29,6 +29,7 @@ mod crdt_store;
 mod crdt_vector;
 mod credential_exposure;
 mod crypto_keys;
+mod dn;
 mod envelope_frames;
 mod envelope_packet;
 mod envelope_python;

@@ -43,7 +43,7 @@ const CORE: &[(&str, &[&str])] = &[
     (
         "apps",
         &[
-            "oauth", "login", "request", "keys", "state", "crdt", "codec", "config", "crypto", "fault", "time",
+            "oauth", "login", "request", "keys", "state", "crdt", "codec", "config", "crypto", "fault", "time", "dn",
             "uri", "mutants",
         ],
     ),
@@ -64,6 +64,7 @@ const CORE: &[(&str, &[&str])] = &[
     ("crypto", &["fault", "time", "mutants"]),
     ("fault", &["time"]),
     ("time", &[]),
+    ("dn", &[]),
     ("uri", &[]),
     ("mutants", &[]),
 ];

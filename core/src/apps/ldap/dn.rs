@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::config::MAX_LDAP_DN_BYTES;
+use crate::dn::DnSyntax;
 use crate::state::name::normalize_name;
 
 const SUFFIX: &str = "symbolon";
@@ -47,17 +48,9 @@ impl Dn {
         if text.is_empty() {
             return Some(Dn::Root);
         }
-        let (mut rest, mut rdns) = (Some(text), Vec::new());
-        while let Some(text) = rest {
-            let (kind, text) = text.split_once('=')?;
-            let kind = kind.trim_matches(' ').to_ascii_lowercase();
-            if kind.is_empty() || !kind.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte)) {
-                return None;
-            }
-            let (value, after) = read_value(text)?;
-            rdns.push((kind, normalize_name(&value)));
-            rest = after;
-        }
+        // In the strict syntax, every RDN has exactly one attribute.
+        let attributes = DnSyntax::Strict.parse(text)?.into_iter().flatten();
+        let rdns: Vec<_> = attributes.map(|(kind, value)| (kind, normalize_name(&value))).collect();
         let rdns: Vec<(&str, &str)> = rdns.iter().map(|(kind, value)| (&**kind, &**value)).collect();
         let [below @ .., ("dc", app), ("dc", SUFFIX)] = &rdns[..] else { return Some(Dn::Foreign) };
         let place = match below {
@@ -71,27 +64,6 @@ impl Dn {
         };
         Some(Dn::InApp((*app).to_owned(), place))
     }
-}
-
-/// Unescapes a value. Also returns the text after the comma that ends it, if there is one.
-fn read_value(text: &str) -> Option<(String, Option<&str>)> {
-    if text.starts_with('#') {
-        return None;
-    }
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let (mut value, mut bytes) = (Vec::with_capacity(text.len()), text.bytes().enumerate());
-    while let Some((at, byte)) = bytes.next() {
-        value.push(match byte {
-            b',' => return Some((String::from_utf8(value).ok()?, Some(&text[at + 1..]))),
-            b'\\' => match bytes.next()?.1 {
-                special if b" \"#+,;<=>\\".contains(&special) => special,
-                high => u8::try_from(digit(high)? * 16 + digit(bytes.next()?.1)?).ok()?,
-            },
-            b'"' | b'+' | b';' | b'<' | b'>' | 0 => return None,
-            byte => byte,
-        });
-    }
-    Some((String::from_utf8(value).ok()?, None))
 }
 
 /// Writes the DNs of one app.

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use symbolon_core::dn::{DnSyntax, Rdn};
+
 /// The OIDs and long names of attributes, each with its short name (RFC 4519).
 const ALIASES: &[(&str, &str)] = &[
     ("2.5.4.3", "cn"),
@@ -34,19 +36,10 @@ pub struct Dn(Vec<BTreeSet<(String, String)>>);
 impl Dn {
     /// Parses a distinguished name. Returns `None` if it is invalid.
     pub fn parse(text: &str) -> Option<Dn> {
-        let (mut rdns, mut rdn, mut rest) = (Vec::new(), BTreeSet::new(), text);
-        loop {
-            let (attribute, after) = rest.split_once('=')?;
-            let (value, end, after) = parse_value(after)?;
-            rdn.insert((attribute_name(attribute)?, normalize_value(&value)));
-            if end != Some('+') {
-                rdns.push(std::mem::take(&mut rdn));
-            }
-            if end.is_none() {
-                return Some(Dn(rdns));
-            }
-            rest = after;
-        }
+        let normalize = |rdn: &Rdn| -> Option<BTreeSet<(String, String)>> {
+            rdn.iter().map(|(name, value)| Some((short_name(name)?.to_owned(), normalize_value(value)))).collect()
+        };
+        DnSyntax::Directory.parse(text)?.iter().map(normalize).collect::<Option<_>>().map(Dn)
     }
 
     /// Whether this entry is `base`, or is below `base`.
@@ -64,10 +57,10 @@ impl Dn {
 pub fn parent(name: &str) -> Option<&str> {
     let mut rest = name;
     loop {
-        let (_, end, after) = parse_value(rest.split_once('=')?.1)?;
-        match end? {
-            '+' => rest = after,
-            _ => return Some(after.trim_start()),
+        let attribute = DnSyntax::Directory.first_attribute(rest)?;
+        rest = attribute.rest?;
+        if attribute.ends_rdn {
+            return Some(rest.trim_start());
         }
     }
 }
@@ -76,12 +69,11 @@ pub fn parent(name: &str) -> Option<&str> {
 pub fn common_name(name: &str) -> Option<String> {
     let mut rest = name;
     loop {
-        let (attribute, after) = rest.split_once('=')?;
-        let (value, end, after) = parse_value(after)?;
-        match attribute_name(attribute)?.as_str() {
-            "cn" => return Some(value.trim().to_owned()),
-            _ if end == Some('+') => rest = after,
-            _ => return None,
+        let attribute = DnSyntax::Directory.first_attribute(rest)?;
+        match short_name(&attribute.name?)? {
+            "cn" => return Some(attribute.value.trim().to_owned()),
+            _ if attribute.ends_rdn => return None,
+            _ => rest = attribute.rest?,
         }
     }
 }
@@ -91,42 +83,11 @@ pub fn normalize_value(text: &str) -> String {
     text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn attribute_name(text: &str) -> Option<String> {
-    let name = text.trim().to_ascii_lowercase();
-    let name = name.strip_prefix("oid.").unwrap_or(&name);
-    let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));
-    let canonical = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, canonical)| canonical);
-    is_name.then(|| canonical.to_owned())
-}
-
-/// The value at the beginning of `text`, the character that ends it, and what follows.
-fn parse_value(text: &str) -> Option<(String, Option<char>, &str)> {
-    let (mut bytes, mut rest) = (Vec::new(), text);
-    let (end, rest) = loop {
-        let Some(char) = rest.chars().next() else { break (None, rest) };
-        let after = &rest[char.len_utf8()..];
-        rest = match char {
-            ',' | ';' | '+' => break (Some(char), after),
-            '\\' => unescape(after, &mut bytes)?,
-            _ => {
-                bytes.extend_from_slice(&rest.as_bytes()[..char.len_utf8()]);
-                after
-            }
-        };
-    };
-    Some((String::from_utf8_lossy(&bytes).into_owned(), end, rest))
-}
-
-/// Decodes what follows a backslash: two hexadecimal digits of a byte, or a character that stands for itself.
-fn unescape<'a>(text: &'a str, bytes: &mut Vec<u8>) -> Option<&'a str> {
-    let digits = text.get(..2).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
-    if let Some(byte) = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-        bytes.push(byte);
-        return Some(&text[2..]);
-    }
-    let length = text.chars().next()?.len_utf8();
-    bytes.extend_from_slice(&text.as_bytes()[..length]);
-    Some(&text[length..])
+/// Resolves an attribute's OID or long name. Returns `None` if nothing follows the prefix `oid.`.
+fn short_name(name: &str) -> Option<&str> {
+    let name = name.strip_prefix("oid.").unwrap_or(name);
+    let short = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, short)| short);
+    (!short.is_empty()).then_some(short)
 }
 
 // Released names.

@@ -1,6 +1,6 @@
-//! Parses distinguished names (RFC 4514), so that different spellings of one name are equal.
+//! Normalizes distinguished names (RFC 4514), so that different spellings of one name are equal.
 
-use data_encoding::HEXLOWER_PERMISSIVE;
+use symbolon_core::dn::DnSyntax;
 
 /// A distinguished name.
 pub(super) struct Dn {
@@ -12,27 +12,19 @@ pub(super) struct Dn {
 
 impl Dn {
     pub(super) fn parse(text: &str) -> Option<Dn> {
-        let (mut rest, mut parts) = (text.trim(), Vec::new());
-        let (mut components, mut component) = (Vec::new(), Vec::new());
-        while !rest.is_empty() {
-            let (attribute, after) = rest.split_once('=')?;
-            let attribute = attribute.trim().to_ascii_lowercase();
-            if attribute.is_empty()
-                || !attribute.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
-            {
-                return None;
+        let (mut components, mut parts) = (Vec::new(), Vec::new());
+        for rdn in DnSyntax::Ldif.parse(text.trim())? {
+            let mut component = Vec::new();
+            for (attribute, value) in rdn {
+                let value = value.split_whitespace().collect::<Vec<_>>().join(" ");
+                let escaped = value.to_lowercase().replace('\\', "\\5c").replace(',', "\\2c").replace('+', "\\2b");
+                component.push(format!("{attribute}={escaped}"));
+                parts.push((attribute, value));
             }
-            let (value, after) = value(after)?;
-            let escaped = value.to_lowercase().replace('\\', "\\5c").replace(',', "\\2c").replace('+', "\\2b");
-            component.push(format!("{attribute}={escaped}"));
-            parts.push((attribute, value));
-            if !after.starts_with('+') {
-                component.sort();
-                components.push(std::mem::take(&mut component).join("+"));
-            }
-            rest = after.get(1..).unwrap_or_default();
+            component.sort();
+            components.push(component.join("+"));
         }
-        component.is_empty().then(|| Dn { key: components.join(","), parts })
+        Some(Dn { key: components.join(","), parts })
     }
 
     /// The attribute and the value that name the entry.
@@ -59,24 +51,4 @@ impl Dn {
         ];
         CONTAINERS.iter().any(|container| self.key.contains(container))
     }
-}
-
-/// The unescaped value at the start of `text`, and the rest from its separator on.
-fn value(text: &str) -> Option<(String, &str)> {
-    let (bytes, mut value, mut at, mut is_quoted) = (text.as_bytes(), Vec::new(), 0, false);
-    while let Some(&byte) = bytes.get(at) {
-        match byte {
-            b',' | b';' | b'+' if !is_quoted => break,
-            b'"' => is_quoted = !is_quoted,
-            b'\\' => {
-                let hex = bytes.get(at + 1..at + 3).and_then(|pair| HEXLOWER_PERMISSIVE.decode(pair).ok());
-                at += if hex.is_some() { 2 } else { 1 };
-                value.push(hex.map_or(*bytes.get(at)?, |decoded| decoded[0]));
-            }
-            _ => value.push(byte),
-        }
-        at += 1;
-    }
-    let value = String::from_utf8(value).ok().filter(|_| !is_quoted)?;
-    Some((value.split_whitespace().collect::<Vec<_>>().join(" "), text.get(at..)?))
 }
