@@ -35,19 +35,19 @@ pub(super) fn is_person(entry: &SearchEntry) -> bool {
 
 /// Whether an administrator locked the account, or it is outside its validity period.
 pub(super) fn is_inactive(entry: &SearchEntry, now: Wall) -> bool {
-    let is_past = |attribute: &str| values(entry, attribute).any(|time| is_before(time, now));
+    let is_past = |attribute: &str| values(entry, attribute).any(|time| has_ended(time, now));
     is_locked(entry)
         || values(entry, "accountExpires").any(|ticks| has_expired(ticks, now))
         || is_past("krbPrincipalExpiration")
         || is_past("pwdEndTime")
-        || values(entry, "pwdStartTime").any(|time| !is_before(time, now))
+        || values(entry, "pwdStartTime").any(|time| !has_started(time, now))
         || values(entry, "shadowExpire").any(|day| has_reached_day(day, now))
 }
 
 /// Whether the password has to be changed before it is used. FreeIPA accepts such a password over LDAP, and only
 /// Kerberos refuses it.
 pub(super) fn has_expired_password(entry: &SearchEntry, now: Wall) -> bool {
-    values(entry, "krbPasswordExpiration").any(|time| is_before(time, now))
+    values(entry, "krbPasswordExpiration").any(|time| has_ended(time, now))
 }
 
 /// Whether an administrator locked the account, by the attributes of Active Directory, FreeIPA and OpenLDAP.
@@ -75,9 +75,18 @@ fn has_reached_day(day: &str, now: Wall) -> bool {
     day.parse::<u64>().is_ok_and(|day| (1..=now.seconds() / 86_400).contains(&day))
 }
 
-/// Whether a time of the directory has passed. A time that cannot be parsed counts as passed, to be safe.
-fn is_before(time: &str, now: Wall) -> bool {
-    parse_generalized_time(time).is_none_or(|time| time <= i64::try_from(now.seconds()).unwrap_or(i64::MAX))
+/// Whether a start time has passed. A time that cannot be parsed has not, so that the account is rejected.
+fn has_started(time: &str, now: Wall) -> bool {
+    has_passed(time, now).unwrap_or(false)
+}
+
+/// Whether an end time has passed. A time that cannot be parsed has, so that the account is rejected.
+fn has_ended(time: &str, now: Wall) -> bool {
+    has_passed(time, now).unwrap_or(true)
+}
+
+fn has_passed(time: &str, now: Wall) -> Option<bool> {
+    Some(parse_generalized_time(time)? <= i64::try_from(now.seconds()).unwrap_or(i64::MAX))
 }
 
 /// A generalized time (RFC 4517, section 3.3.13) in seconds since 1970.
@@ -102,4 +111,27 @@ fn parse_generalized_time(text: &str) -> Option<i64> {
     // The RFC's grammar allows day 31 in every month. Such a day carries over, so that the account is not locked early.
     let month_s = date::midnight_s(year.try_into().ok()?, month.try_into().ok()?, 1)?;
     (1..=31).contains(&day).then(|| month_s + (day - 1) * 86_400 + of_day - ahead)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_start_or_end_time_makes_the_account_inactive() {
+        let is_rejected = |attribute: &str, time: &str| {
+            let attrs = [(attribute.to_owned(), vec![time.to_owned()])].into();
+            let entry = SearchEntry { dn: String::new(), attrs, bin_attrs: Default::default() };
+            is_inactive(&entry, Wall(1_700_000_000_000))
+        };
+        let (past, future) = ("20200101000000Z", "20990101000000Z");
+        for (attribute, active, inactive) in
+            [("pwdStartTime", past, future), ("pwdEndTime", future, past), ("krbPrincipalExpiration", future, past)]
+        {
+            assert!(!is_rejected(attribute, active), "{attribute}");
+            for time in [inactive, "tomorrow", "20990101000000", "20201301000000Z"] {
+                assert!(is_rejected(attribute, time), "{attribute}: {time}");
+            }
+        }
+    }
 }
