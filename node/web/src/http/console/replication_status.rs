@@ -1,7 +1,6 @@
 //! Shows the nodes to which a change has replicated. The page after the redirect displays this, so the URL carries
 //! the data.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use symbolon_core::crdt::NodeId;
@@ -10,8 +9,10 @@ use symbolon_core::state::View;
 
 use crate::http::admin::node_name::name_of;
 
-/// The maximum number of nodes that a URL lists as lacking the change. Further nodes are omitted.
+/// The maximum number of nodes that a URL lists.
 const MAX_NAMED: usize = 20;
+/// Precedes a list of the nodes that have the change, instead of those that lack it.
+const ALL_EXCEPT: &str = "all-except.";
 
 /// The nodes that hold a change, sorted by name.
 pub(in crate::http) struct ReplicationStatus {
@@ -32,13 +33,12 @@ impl ReplicationStatus {
 
     /// Parses the URL parameter that [`lacking`] wrote.
     pub(super) fn read(view: &View, lacks: &str) -> ReplicationStatus {
-        let lacks: BTreeSet<&str> = lacks.split('.').filter(|id| !id.is_empty()).collect();
         let mut nodes: Vec<(Arc<str>, bool)> = members(view)
             .map(|node| {
                 // A peer that never sent anything has only an address, and no name.
                 let address = || view.pinned.get(&node).map(|peer| peer.address.clone()).unwrap_or_default();
                 let name = name_of(view, node).unwrap_or_else(address);
-                (name, !lacks.contains(node.to_string().as_str()))
+                (name, has_change(lacks, node))
             })
             .collect();
         nodes.sort_unstable();
@@ -50,8 +50,23 @@ impl ReplicationStatus {
 /// The nodes that have not acknowledged a change yet, encoded for a URL.
 pub(super) fn lacking(view: &View, receipt: &Receipt) -> String {
     let lacks = |node: &NodeId| *node != view.identity.node && !receipt.held_by.contains(node);
-    let ids: Vec<String> = members(view).filter(lacks).take(MAX_NAMED).map(|node| node.to_string()).collect();
-    ids.join(".")
+    let (pending, replicated): (Vec<NodeId>, Vec<NodeId>) = members(view).partition(lacks);
+    encode(&pending, &replicated)
+}
+
+/// Lists the pending nodes or, if they are too many, the others. A node that fits in neither list is shown as pending,
+/// so that a page never overstates replication.
+fn encode(pending: &[NodeId], replicated: &[NodeId]) -> String {
+    let (prefix, nodes) = if pending.len() <= MAX_NAMED { ("", pending) } else { (ALL_EXCEPT, replicated) };
+    let ids: Vec<String> = nodes.iter().take(MAX_NAMED).map(NodeId::to_string).collect();
+    format!("{prefix}{}", ids.join("."))
+}
+
+/// Whether `node` has the change, according to the result of [`encode`].
+fn has_change(encoded: &str, node: NodeId) -> bool {
+    let id = node.to_string();
+    let is_listed = encoded.split('.').any(|listed| listed == id);
+    if encoded.starts_with(ALL_EXCEPT) { is_listed } else { !is_listed }
 }
 
 /// The query string for a page that confirms a change. `done` is a keyword of [`super::frame`].
@@ -64,4 +79,21 @@ pub(super) fn confirmation_query(view: &View, done: &str, receipt: &Receipt) -> 
 fn members(view: &View) -> impl Iterator<Item = NodeId> {
     let own = view.identity.node;
     std::iter::once(own).chain(view.pinned.keys().copied().filter(move |node| *node != own))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pending_node_is_never_shown_as_replicated() {
+        let nodes: Vec<NodeId> = (0..100).map(|byte| NodeId([byte; 16])).collect();
+        for (pending, shown) in [(0, 100), (MAX_NAMED, 100 - MAX_NAMED), (MAX_NAMED + 1, MAX_NAMED), (98, 2)] {
+            let (pending, replicated) = nodes.split_at(pending);
+            let encoded = encode(pending, replicated);
+            let count = |nodes: &[NodeId]| nodes.iter().filter(|node| has_change(&encoded, **node)).count();
+            assert_eq!((count(pending), count(replicated)), (0, shown), "{encoded}");
+            assert!(encoded.len() < 1024, "{encoded}");
+        }
+    }
 }
