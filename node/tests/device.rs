@@ -7,37 +7,12 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 
+use crate::common::browser::Browser;
 use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, directory, free_address};
 
 const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// The pause between two polls. Real devices wait longer.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// A browser that keeps the session cookie.
-struct Browser<'a> {
-    world: &'a TestNode,
-    cookie: String,
-}
-
-impl Browser<'_> {
-    async fn get(&mut self, path: &str) -> TestResponse {
-        self.send(Request::get(path), String::new()).await
-    }
-
-    async fn post(&mut self, path: &str, pairs: &[(&str, &str)]) -> TestResponse {
-        let form = serde_urlencoded::to_string(pairs).expect("pairs");
-        self.send(Request::post(path).header("content-type", FORM), form).await
-    }
-
-    async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> TestResponse {
-        let request = request.header("cookie", &self.cookie).body(Full::from(body)).expect("a request");
-        let answer = self.world.send(request).await;
-        if let Some(cookie) = answer.header("set-cookie").split(';').next().filter(|cookie| !cookie.is_empty()) {
-            self.cookie = cookie.to_owned();
-        }
-        answer
-    }
-}
 
 fn text(answer: &TestResponse) -> String {
     String::from_utf8_lossy(&answer.body).replace("&#38;", "&")
@@ -67,7 +42,7 @@ async fn user_signs_in_and_approves_a_device() {
     let poll = format!("grant_type={DEVICE}&client_id={id}&device_code={}", told("device_code"));
     world.form("/token", None, &poll).await.error(400, "authorization_pending");
 
-    let mut browser = Browser { world: &world, cookie: String::new() };
+    let mut browser = Browser::direct(&world);
     let first = browser.get("/ui/device").await.expect(303);
     assert_eq!(first.header("location"), "/ui/sign-in?to=/ui/device");
     let page = browser.get("/ui/sign-in?to=/ui/device").await.expect(200);
@@ -101,7 +76,7 @@ async fn user_signs_in_and_approves_a_device() {
 #[tokio::test]
 async fn cross_site_approval_and_open_redirects_are_rejected() {
     let world = TestNode::plain().await;
-    let mut browser = Browser { world: &world, cookie: String::new() };
+    let mut browser = Browser::direct(&world);
     let forged = Request::post("/ui/device/confirm").header("content-type", FORM);
     let forged = forged.header("origin", "https://evil.example");
     browser.send(forged, "user_code=BCDF-GHJK&answer=allow".into()).await.error(403, "foreign_origin");
@@ -134,7 +109,7 @@ async fn devices_and_guesses_are_bounded() {
         world.form("/token", None, &poll).await.error(400, error);
     }
 
-    let mut browser = Browser { world: &world, cookie: String::new() };
+    let mut browser = Browser::direct(&world);
     let credentials = [("request", "to=/ui/device"), ("username", "bob"), ("password", "alice123")];
     browser.post("/ui/sign-in", &credentials).await.expect(200);
     let code = told("user_code");
@@ -173,7 +148,7 @@ async fn device_polls_one_node_while_the_user_approves_at_another() {
     let (one, other) = pair().await;
     let id = register_tv(&one).await;
     let asked = format!("client_id={id}&scope=openid+profile");
-    let mut browser = Browser { world: &other, cookie: String::new() };
+    let mut browser = Browser::direct(&other);
     let credentials = [("request", "to=/ui/device"), ("username", "bob"), ("password", "alice123")];
     browser.post("/ui/sign-in", &credentials).await.expect(200);
 

@@ -113,13 +113,12 @@ async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
     let page = html(&laptop.get(ended.header("location")).await.expect(200));
     assert!(page.contains("The session was signed out.") && !page.contains("Safari on iPhone"), "{page}");
 
-    let cookies = phone.cookies.clone();
     for world in [&one, &other] {
-        let mut phone = Browser { world, cookies: cookies.clone() };
+        let mut phone = phone.routed_to(world);
         assert_eq!(phone.get("/ui/account").await.expect(303).header("location"), "/ui/sign-in?to=/ui/account");
         desk.refresh(world, &of_phone).await.error(400, "invalid_grant");
         desk.refresh(world, &of_laptop).await.expect(200);
-        let mut laptop = Browser { world, cookies: laptop.cookies.clone() };
+        let mut laptop = laptop.routed_to(world);
         laptop.get("/ui/account").await.expect(200);
     }
     tokio::join!(one.stop(), other.stop());

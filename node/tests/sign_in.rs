@@ -5,50 +5,12 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
 
-use crate::common::{FORM, TestNode, TestResponse};
+use crate::common::browser::Browser;
+use crate::common::{FORM, TestNode};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const APP: &str = "https://app.example/back";
 const POST_LOGOUT_URI: &str = "https://app.example/bye";
-const OWN_ORIGIN: &str = "https://id.example";
-
-/// A browser that keeps the session cookie.
-struct Browser<'a> {
-    world: &'a TestNode,
-    cookie: Option<String>,
-    /// The `Origin` of a form on the page that is shown: a browser names none if the page forbids referrers (Fetch, section 3.2).
-    origin: &'static str,
-}
-
-impl Browser<'_> {
-    async fn send(&mut self, request: hyper::http::request::Builder, body: String) -> TestResponse {
-        let request = match &self.cookie {
-            Some(cookie) => request.header("cookie", cookie),
-            None => request,
-        };
-        let answer = self.world.send(request.body(Full::from(body)).expect("a request")).await;
-        if let Some(cookie) = answer.header("set-cookie").split(';').next().filter(|cookie| !cookie.is_empty()) {
-            self.cookie = Some(cookie.to_owned());
-        }
-        self.origin = if answer.header("referrer-policy") == "no-referrer" { "null" } else { OWN_ORIGIN };
-        answer
-    }
-
-    async fn get(&mut self, path: &str) -> TestResponse {
-        self.send(Request::get(path), String::new()).await
-    }
-
-    async fn post(&mut self, path: &str, form: String) -> TestResponse {
-        let request = Request::post(path).header("content-type", FORM).header("host", "id.example");
-        self.send(request.header("origin", self.origin), form).await
-    }
-
-    async fn sign_in(&mut self, request: &str, user: &str, password: &str) -> TestResponse {
-        let form = [("request", request), ("username", user), ("password", password)];
-        let form = serde_urlencoded::to_string(form).expect("pairs");
-        self.post("/ui/sign-in", form).await
-    }
-}
 
 /// Registers a confidential web app, and builds the query of its authorization request.
 async fn app(world: &TestNode) -> (String, String, String) {
@@ -77,7 +39,7 @@ async fn a_web_app_learns_who_signed_in() {
     let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret, query) = app(&world).await;
-    let mut browser = Browser { world: &world, cookie: None, origin: OWN_ORIGIN };
+    let mut browser = Browser::direct(&world);
 
     let first = browser.get(&format!("/authorize?{query}")).await.expect(303);
     let page = first.header("location").to_owned();
@@ -168,7 +130,7 @@ async fn cross_site_requests_and_invalid_links_are_rejected() {
     let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (_, _, query) = app(&world).await;
-    let mut browser = Browser { world: &world, cookie: None, origin: OWN_ORIGIN };
+    let mut browser = Browser::direct(&world);
     let foreign = query.replace("app.example", "evil.example");
     let page = browser.get(&format!("/authorize?{foreign}")).await.expect(400);
     assert!(String::from_utf8_lossy(&page.body).contains("the redirect URI is not registered"));
@@ -207,7 +169,7 @@ async fn sign_out_without_a_matching_id_token_offers_a_link_to_the_app() {
     let world = TestNode::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, _, query) = app(&world).await;
-    let mut browser = Browser { world: &world, cookie: None, origin: OWN_ORIGIN };
+    let mut browser = Browser::direct(&world);
     browser.get(&format!("/ui/sign-in?{query}")).await.expect(200);
     browser.sign_in(&query, "bob", "alice123").await.expect(200);
     let leave = |to: &str| {
@@ -215,8 +177,7 @@ async fn sign_out_without_a_matching_id_token_offers_a_link_to_the_app() {
     };
     for (to, is_linked) in [(POST_LOGOUT_URI, true), ("https://evil.example/", false)] {
         browser.get(&format!("/ui/sign-out?{}", leave(to))).await.expect(200);
-        let form = serde_urlencoded::to_string([("request", leave(to))]).expect("a pair");
-        let last = browser.post("/ui/sign-out", form).await.expect(200);
+        let last = browser.post("/ui/sign-out", &[("request", &leave(to))]).await.expect(200);
         let html = String::from_utf8_lossy(&last.body);
         assert!(html.contains("You are signed out") && !html.contains("evil.example"), "{html}");
         assert_eq!(html.contains(&format!("href=\"{POST_LOGOUT_URI}\"")), is_linked, "{html}");

@@ -54,10 +54,6 @@ async fn refreshes(world: &TestNode, tokens: &Value) -> bool {
     world.form("/token", None, &form).await.status == 200
 }
 
-fn copy<'a>(browser: &Browser<'a>) -> Browser<'a> {
-    Browser { world: browser.world, cookies: browser.cookies.clone() }
-}
-
 async fn is_signed_in(browser: &mut Browser<'_>) -> bool {
     browser.get("/api/auth/session").await.status == 200
 }
@@ -68,11 +64,11 @@ fn credentials(user: &str) -> Value {
 
 /// Signs in again, and then signs out with the ID token from before.
 async fn verify_continuation(browser: &mut Browser<'_>, sign_in: impl AsyncFnOnce(&mut Browser<'_>)) {
-    let (tokens, mut former) = (open_app(browser).await, copy(browser));
+    let (tokens, mut former) = (open_app(browser).await, browser.clone());
     sign_in(browser).await;
     assert_ne!(browser.cookies["symbolon_session"], former.cookies["symbolon_session"]);
     assert!(refreshes(browser.world, &tokens).await);
-    let mut renewed = copy(browser);
+    let mut renewed = browser.clone();
     let hint = tokens["id_token"].as_str().expect("an ID token");
     let left =
         browser.get(&format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={POST_LOGOUT_URI}")).await;
@@ -120,7 +116,7 @@ async fn only_a_successful_sign_in_that_replaces_the_cookie_ends_another_users_s
     let world = world().await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
-    let (tokens, mut bob) = (open_app(&mut browser).await, copy(&browser));
+    let (tokens, mut bob) = (open_app(&mut browser).await, browser.clone());
     browser.post("/ui/sign-in", &[("username", "alice"), ("password", "mistyped")]).await.expect(400);
     browser.json("/api/login", credentials("alice")).await.expect(200);
     assert!(is_signed_in(&mut bob).await && refreshes(&world, &tokens).await);

@@ -1,66 +1,31 @@
 //! One node is the OpenID provider of another: a person signs in at the first, and gets a user at the second. Only the
 //! browser calls both.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use http_body_util::Full;
-use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
 
-use crate::common::{FORM, TestNode, TestResponse, directory, free_address};
+use crate::common::browser::Browser;
+use crate::common::{TestNode, TestResponse, directory, free_address};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const APP: &str = "https://app.example/back";
 
-/// A browser with the cookies of two servers.
-struct Browser<'a> {
-    worlds: [&'a TestNode; 2],
-    cookies: [BTreeMap<String, String>; 2],
-    /// The server that showed the last page.
-    at: usize,
-}
-
-impl Browser<'_> {
-    /// Sends a request to an address of either server, or to a path of the one that showed the last page.
-    async fn send(&mut self, method: &str, address: &str, form: String) -> TestResponse {
-        let place = self.worlds.iter().position(|world| address.starts_with(&world.settings.address));
-        self.at = place.unwrap_or(self.at);
-        let (world, cookies) = (self.worlds[self.at], &mut self.cookies[self.at]);
-        let path = address.strip_prefix(&world.settings.address).unwrap_or(address);
-        let shown: Vec<String> = cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        let mut request = Request::builder().method(method).uri(path).header("cookie", shown.join("; "));
-        if method == "POST" {
-            request = request.header("content-type", FORM).header("origin", &world.settings.address);
+/// Follows redirects until a page is returned or the browser leaves for the app.
+async fn follow(browser: &mut Browser<'_>, address: &str) -> (String, TestResponse) {
+    let mut address = address.to_owned();
+    for _ in 0..12 {
+        if address.starts_with(APP) {
+            return (address, TestResponse { status: 0, headers: Default::default(), body: Default::default() });
         }
-        let answer = world.send(request.body(Full::from(form)).expect("a request")).await;
-        for cookie in answer.headers.get_all("set-cookie") {
-            let cookie = cookie.to_str().expect("text");
-            let (name, value) = cookie.split(';').next().and_then(|pair| pair.split_once('=')).expect("a pair");
-            match cookie.contains("Max-Age=0") {
-                true => cookies.remove(name),
-                false => cookies.insert(name.to_owned(), value.to_owned()),
-            };
+        let answer = browser.get(&address).await;
+        match next(&answer) {
+            Some(next) => address = next,
+            None => return (address, answer),
         }
-        answer
     }
-
-    /// Follows redirects until a page is returned or the browser leaves for the app.
-    async fn follow(&mut self, address: &str) -> (String, TestResponse) {
-        let mut address = address.to_owned();
-        for _ in 0..12 {
-            if address.starts_with(APP) {
-                return (address, TestResponse { status: 0, headers: Default::default(), body: Default::default() });
-            }
-            let answer = self.send("GET", &address, String::new()).await;
-            match next(&answer) {
-                Some(next) => address = next,
-                None => return (address, answer),
-            }
-        }
-        panic!("it goes round and round: {address}")
-    }
+    panic!("it goes round and round: {address}")
 }
 
 /// The address to which an answer forwards the browser automatically.
@@ -128,49 +93,49 @@ async fn servers() -> (TestNode, TestNode, String) {
 #[tokio::test]
 async fn user_signs_in_at_an_upstream_provider() {
     let (there, here, query) = servers().await;
-    let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 1 };
+    let mut browser = Browser::direct(&here).with_site(&there);
     let start = format!("{}/authorize?{query}&prompt=login&max_age=60", here.settings.address);
-    let (_, page) = browser.follow(&start).await;
+    let (_, page) = follow(&mut browser, &start).await;
     assert!(String::from_utf8_lossy(&page.body).contains("Head &#60;office&#62;"), "the page has a button: {page:?}");
     let button = between(&page, "<a class=\"btn\" href=\"", "\"").expect("a link");
 
     // The person goes to the provider, and signs in with their account at it.
-    let (_, page) = browser.follow(&button).await;
-    assert_eq!(browser.at, 0, "{page:?}");
+    let (_, page) = follow(&mut browser, &button).await;
+    assert_eq!(browser.world.node.address, there.node.address, "{page:?}");
     let request = between(&page, "name=\"request\" value=\"", "\"").expect("a form");
     let form = [("request", request.as_str()), ("username", "alice"), ("password", "alice123")];
-    let answer = browser.send("POST", "/ui/sign-in", serde_urlencoded::to_string(form).expect("pairs")).await;
+    let answer = browser.post("/ui/sign-in", &form).await;
     let mut way = next(&answer.expect(200)).expect("it goes on");
     while !way.starts_with(&here.settings.address) {
-        way = next(&browser.send("GET", &way, String::new()).await).expect("it leads back");
+        way = next(&browser.get(&way).await).expect("it leads back");
     }
-    let (address, page) = browser.follow(&way).await;
+    let (address, page) = follow(&mut browser, &way).await;
     assert!(address.starts_with(&format!("{APP}?code=")), "{address} {page:?}");
 
     // The provider's Alice is not the local Alice, and a returning person gets the same user again.
-    let session = browser.send("GET", "/api/auth/session", String::new()).await.expect(200).json();
+    let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!((&session["user"], &session["admin"]), (&json!("alice-2"), &json!(false)));
-    assert!(!browser.cookies[1].contains_key("symbolon_journey"));
-    let again = browser.send("GET", &way, String::new()).await.expect(400);
+    assert!(!browser.cookies.contains_key("symbolon_journey"));
+    let again = browser.get(&way).await.expect(400);
     assert!(String::from_utf8_lossy(&again.body).contains("started in another browser"));
-    browser.cookies[1].clear();
+    browser.clear_cookies(&here);
     let again = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
-    assert!(browser.follow(&again).await.0.starts_with(APP), "they are still signed in there");
-    let session = browser.send("GET", "/api/auth/session", String::new()).await.expect(200).json();
+    assert!(follow(&mut browser, &again).await.0.starts_with(APP), "they are still signed in there");
+    let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!(session["user"], "alice-2");
 }
 
 #[tokio::test]
 async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry() {
     let (there, here, query) = servers().await;
-    let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 0 };
-    browser.send("POST", "/ui/sign-in", "username=bob&password=alice123".to_owned()).await.expect(200);
+    let mut browser = Browser::direct(&there).with_site(&here);
+    browser.post("/ui/sign-in", &[("username", "bob"), ("password", "alice123")]).await.expect(200);
     let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
     // The first sign-in creates the user, the second changes nothing, and the third updates the name.
     for (name, sign_ins, syncs) in [("Bob", 1, 1), ("Bob", 2, 1), ("Robert", 3, 2)] {
         there.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
-        browser.cookies[1].clear();
-        assert!(browser.follow(&start).await.0.starts_with(APP));
+        browser.clear_cookies(&here);
+        assert!(follow(&mut browser, &start).await.0.starts_with(APP));
         let log = here.json("GET", "/api/admin/audit", None).await.expect(200).json();
         let lines = log["lines"].as_array().expect("lines");
         let of = |action: &str| lines.iter().filter(|line| line["action"] == action).collect::<Vec<_>>();
@@ -181,7 +146,7 @@ async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry(
     }
 
     // This user has no password, so signing in again offers only the provider.
-    let page = browser.send("GET", &format!("{}/ui/sign-in", here.settings.address), String::new()).await;
+    let page = browser.get(&format!("{}/ui/sign-in", here.settings.address)).await;
     let html = String::from_utf8_lossy(&page.expect(200).body).into_owned();
     assert!(html.contains("/ui/upstream/head-office?") && !html.contains("name=\"password\""), "{html}");
 }
@@ -189,42 +154,38 @@ async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry(
 #[tokio::test]
 async fn signed_in_user_links_an_upstream_account() {
     let (there, here, query) = servers().await;
-    let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 1 };
+    let mut browser = Browser::direct(&here).with_site(&there);
     for world in [&there, &here] {
-        let login =
-            |user| serde_urlencoded::to_string([("username", user), ("password", "alice123")]).expect("pairs");
         let page = format!("{}/ui/sign-in", world.settings.address);
-        browser.send("POST", &page, login("bob")).await.expect(200);
+        browser.post(&page, &[("username", "bob"), ("password", "alice123")]).await.expect(200);
     }
-    let account = browser.send("GET", &format!("{}/ui/account", here.settings.address), String::new()).await;
+    let account = browser.get(&format!("{}/ui/account", here.settings.address)).await;
     assert!(String::from_utf8_lossy(&account.expect(200).body).contains("/ui/upstream/head-office/tie"));
     let tie = format!("{}/ui/upstream/head-office/tie", here.settings.address);
-    assert!(
-        String::from_utf8_lossy(&browser.send("GET", &tie, String::new()).await.expect(200).body).contains("bob")
-    );
-    let asked = browser.send("POST", &tie, String::new()).await.expect(200);
-    let (_, done) = browser.follow(&next(&asked).expect("it goes on")).await;
+    assert!(String::from_utf8_lossy(&browser.get(&tie).await.expect(200).body).contains("bob"));
+    let asked = browser.post(&tie, &[]).await.expect(200);
+    let (_, done) = follow(&mut browser, &next(&asked).expect("it goes on")).await;
     assert!(String::from_utf8_lossy(&done.expect(200).body).contains("You can now also sign in"));
 
-    browser.cookies[1].clear();
+    browser.clear_cookies(&here);
     let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
-    assert!(browser.follow(&start).await.0.starts_with(APP));
-    let session = browser.send("GET", "/api/auth/session", String::new()).await.expect(200).json();
+    assert!(follow(&mut browser, &start).await.0.starts_with(APP));
+    let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!(session["user"], "bob");
 
-    let account = browser.send("GET", "/ui/account", String::new()).await.expect(200);
+    let account = browser.get("/ui/account").await.expect(200);
     assert!(String::from_utf8_lossy(&account.body).contains("Head &#60;office&#62;<small>"), "{account:?}");
-    let helped = browser.send("GET", "/ui/people/bob", String::new()).await.expect(200);
+    let helped = browser.get("/ui/people/bob").await.expect(200);
     let html = String::from_utf8_lossy(&helped.body).into_owned();
     assert!(html.contains("linked account") && !html.contains("office"), "helpers do not read where: {html}");
     let remove = between(&account, "name=\"remove\" value=\"", "\"").expect("a button");
-    let removed = browser.send("POST", "/ui/account/upstreams/remove", format!("remove={remove}")).await.expect(303);
-    let account = browser.send("GET", removed.header("location"), String::new()).await.expect(200);
+    let removed = browser.post("/ui/account/upstreams/remove", &[("remove", &remove)]).await.expect(303);
+    let account = browser.get(removed.header("location")).await.expect(200);
     let html = String::from_utf8_lossy(&account.body).into_owned();
     assert!(html.contains("Account removed") && !html.contains(&remove), "{html}");
-    browser.cookies[1].clear();
-    assert!(browser.follow(&start).await.0.starts_with(APP));
-    let session = browser.send("GET", "/api/auth/session", String::new()).await.expect(200).json();
+    browser.clear_cookies(&here);
+    assert!(follow(&mut browser, &start).await.0.starts_with(APP));
+    let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!(session["user"], "bob-2", "the account opens what was Bob's no more");
 }
 
