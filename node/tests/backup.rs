@@ -11,6 +11,7 @@ use symbolon_server::crypto::provider::production;
 use symbolon_server::storage::backup::{ArchiveWriter, BackupCipher, FORMAT, Manifest};
 use tempfile::TempDir;
 
+use crate::common::output::test_output;
 use crate::common::trio::{eventually, with_input};
 use crate::common::{Process, at, free_address, symbolon};
 use crate::settings_general::first_backup;
@@ -43,7 +44,7 @@ impl BackupFixture {
     fn serve(&self, dir: &str) -> Process {
         let config = self.at(&format!("{dir}/symbolon.toml"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
         let process = Process(command.spawn().expect("the binary runs"));
         eventually("the node answers", || symbolon(&["--config", &config, "status"]).status.success());
         process
@@ -409,7 +410,7 @@ fn interrupted_backup_leaves_no_partial_files() {
     let (file, config) = (home.at("n1.tar"), home.config());
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["--config", &config, "backup", &file, "--without-identity"]);
-    let mut backup = command.stdout(Stdio::null()).spawn().expect("the binary runs");
+    let mut backup = command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs");
     eventually("it has begun", || Path::new(&format!("{file}.unfinished")).exists());
     eventually("it hears a signal", || {
         kill_process(Pid::from_child(&backup), Signal::INT).expect("it is our process");

@@ -8,6 +8,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::common::output::test_output;
 use crate::common::trio::eventually;
 use crate::common::{Process, TEST_TIMEOUT, free_address, terminal};
 
@@ -51,7 +52,7 @@ impl BackupFixture {
         let config = format!("{dir}/symbolon.toml");
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config]).current_dir(self.0.path());
-        let process = Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs"));
+        let process = Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
         eventually("the node is ready", || {
             self.run(&["--config", &config, "status", "--check"], b"").status.success()
         });

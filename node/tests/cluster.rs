@@ -12,12 +12,13 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
+use crate::common::output::test_output;
 use crate::common::{Process, TEST_TIMEOUT, at, free_address, symbolon};
 
 fn serve(dir: &str) -> Process {
     let config = format!("{dir}/symbolon.toml");
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-    command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
+    command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
     Process(command.spawn().expect("the binary runs"))
 }
 

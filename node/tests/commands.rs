@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use symbolon_server::net::client::Client;
 
+use crate::common::output::test_output;
 use crate::common::trio::{TestCluster, eventually, with_input};
 use crate::common::{Process, TestNode, at, free_address, symbolon};
 
@@ -154,7 +155,7 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
     };
     let serve = |name: &str, more: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config(name)]).args(more).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(["serve", "--config", &config(name)]).args(more).stdout(Stdio::null()).stderr(test_output());
         let process = Process(command.spawn().expect("the binary runs"));
         eventually("the node is ready", || {
             let status: Value = serde_json::from_slice(&run(&["status"], "").stdout).unwrap_or_default();

@@ -20,6 +20,7 @@ use symbolon_server::setup::first_start::link::LinkKey;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
+use crate::common::output::test_output;
 use crate::common::trio::{eventually, with_input};
 use crate::common::{FORM, Process, TEST_TIMEOUT, TestResponse, at, free_address, symbolon};
 
@@ -63,7 +64,7 @@ impl SetupFixture {
     /// Starts the server, and returns the token of the setup link that it prints.
     fn serve(&mut self) -> String {
         let mut command = self.command(&["serve"]);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary runs");
+        let mut child = command.stdout(Stdio::piped()).stderr(test_output()).spawn().expect("the binary runs");
         let said = BufReader::new(child.stdout.take().expect("it is piped")).lines();
         self.process = Some(Process(child));
         let link = said.map_while(Result::ok).find(|line| line.contains(TOKEN)).expect("it prints a link");
@@ -73,7 +74,7 @@ impl SetupFixture {
     /// Starts the server for a node that needs no setup.
     fn serve_existing(&mut self) {
         let mut command = self.command(&["serve"]);
-        command.stdout(Stdio::null()).stderr(Stdio::null());
+        command.stdout(Stdio::null()).stderr(test_output());
         self.process = Some(Process(command.spawn().expect("the binary runs")));
     }
 
@@ -213,7 +214,7 @@ fn command_for_a_new_link_includes_a_nondefault_directory() {
     let mut place = SetupFixture::new(&[]);
     let home = at(place.dir.path(), "elsewhere");
     let mut command = place.command(&["serve", "--dir", &home]);
-    command.env_remove("SYMBOLON_DIR").stdout(Stdio::piped()).stderr(Stdio::null());
+    command.env_remove("SYMBOLON_DIR").stdout(Stdio::piped()).stderr(test_output());
     let mut child = command.spawn().expect("the binary runs");
     let said = BufReader::new(child.stdout.take().expect("it is piped")).lines();
     place.process = Some(Process(child));
@@ -231,7 +232,7 @@ fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
         let mut place = SetupFixture::new(&[]);
         let mut command = place.command(arguments);
         command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", place.dir.path());
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary runs");
+        let mut child = command.stdout(Stdio::piped()).stderr(test_output()).spawn().expect("the binary runs");
         let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
         place.process = Some(Process(child));
         let before_link: String = lines.take_while(|line| !line.contains(TOKEN)).collect();
@@ -561,7 +562,7 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     assert!(by_program.starts_with("symbolon serve --listen "), "this node runs in the same way: {by_program}");
     let mut command = third.paste(&format!("exec {by_program}"));
     third.process =
-        Some(Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("there is a shell")));
+        Some(Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("there is a shell")));
     eventually("it joins", || std::net::TcpStream::connect(third.listen).is_ok());
     third.wait_until_ready().await;
     assert!(third.signs_in("eva", PASSWORD).await, "the cluster's users are its own");

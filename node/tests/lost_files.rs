@@ -15,6 +15,7 @@ use symbolon_server::runtime::node::{Node, production};
 use symbolon_server::storage::store::write_peers;
 use tempfile::TempDir;
 
+use crate::common::output::test_output;
 use crate::common::trio::eventually;
 use crate::common::{Process, TestNode, WriteGate, at, directory, settings, symbolon};
 
@@ -112,7 +113,7 @@ fn expired_invitation_does_not_prevent_recovery_from_peers() {
     let serve = || {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config, "--join", &over]).envs(PLAIN);
-        command.stdout(Stdio::null()).stderr(Stdio::null());
+        command.stdout(Stdio::null()).stderr(test_output());
         Process(command.spawn().expect("the binary runs"))
     };
     let mut alone = serve();

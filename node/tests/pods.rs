@@ -17,6 +17,7 @@ use symbolon_server::net::client::Client;
 use symbolon_server::runtime::ports::{PodVerifier, Ports};
 use tempfile::TempDir;
 
+use crate::common::output::test_output;
 use crate::common::{Process, TEST_TIMEOUT, TestNode, WriteGate, at, directory, free_address, settings};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
@@ -152,7 +153,7 @@ impl Pod {
             ("SYMBOLON_KUBERNETES__TOKEN_FILE", &*at(dir.path(), "token")),
             ("SYMBOLON_JOIN", &*format!("kubernetes:http://{service}")),
         ]);
-        let process = Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs"));
+        let process = Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
         Pod { process, dir, origin: format!("http://{listen}"), health: format!("http://{health}") }
     }
 

@@ -9,6 +9,7 @@ use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
+use crate::common::output::test_output;
 use crate::common::trio::{eventually, with_input};
 use crate::common::{Process, at, directory, free_address, symbolon};
 
@@ -42,7 +43,7 @@ impl Member {
         self.process = None;
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &at(&self.home, "symbolon.toml")]);
-        self.process = Some(Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it runs")));
+        self.process = Some(Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("it runs")));
         eventually("the node answers", || self.run(&["user", "list"]).is_some());
     }
 

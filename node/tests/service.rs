@@ -13,6 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use symbolon_server::runtime::systemd::ServiceManager;
 use tempfile::TempDir;
 
+use crate::common::output::test_output;
 use crate::common::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon};
 
 /// Plays the part of systemd for one service.
@@ -32,7 +33,8 @@ impl SystemdUnit {
         let mut command = Command::new("sh");
         command.args(["-c", script, env!("CARGO_BIN_EXE_symbolon"), "serve"]).args(arguments);
         command.env("NOTIFY_SOCKET", dir.path().join("notify")).env("SYMBOLON_HEALTH__LISTEN", health.to_string());
-        let process = Process(command.stdin(stdin).stdout(stdout).spawn().expect("there is a shell"));
+        let process =
+            Process(command.stdin(stdin).stdout(stdout).stderr(test_output()).spawn().expect("there is a shell"));
         SystemdUnit { dir, health, notices, process }
     }
 

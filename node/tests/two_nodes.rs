@@ -17,6 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::common::browser::html;
+use crate::common::output::test_output;
 use crate::common::trio::{eventually, with_input};
 use crate::common::{Process, TEST_TIMEOUT, TestResponse, at, free_address, symbolon};
 
@@ -67,7 +68,7 @@ impl Pair {
 
     fn serve(&mut self, node: usize) {
         let (config, mut command) = (self.config(node), Command::new(env!("CARGO_BIN_EXE_symbolon")));
-        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
         self.processes[node] = Some(Process(command.spawn().expect("the binary runs")));
         eventually("the node is ready", || symbolon(&["--config", &config, "status", "--check"]).status.success());
     }

@@ -4,6 +4,7 @@
 
 pub mod browser;
 pub mod offset_clock;
+pub mod output;
 mod ports;
 pub mod slapd;
 pub mod smtp;

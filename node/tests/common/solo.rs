@@ -5,6 +5,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::output::test_output;
 use super::trio::{eventually, with_input};
 use super::{Process, at, directory, free_address, symbolon};
 
@@ -38,7 +39,7 @@ impl SingleNode {
         let text = std::fs::read_to_string(&config).expect("init wrote it");
         std::fs::write(&config, edit(&text, &listen)).expect("it can be written");
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
         solo.process = Some(Process(command.spawn().expect("the binary runs")));
         eventually("the node answers", || solo.run(&["status"], "").status.success());
         solo

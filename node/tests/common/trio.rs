@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
+use super::output::test_output;
 use super::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon};
 
 /// Three nodes that are one cluster.
@@ -65,7 +66,7 @@ impl TestCluster {
 
     pub fn serve(&mut self, node: usize) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &self.config(node)]).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(["serve", "--config", &self.config(node)]).stdout(Stdio::null()).stderr(test_output());
         self.nodes[node] = Some(Process(command.spawn().expect("the binary runs")));
         eventually("the node answers", || self.run(node, &["status"], "").status.success());
     }

@@ -1,6 +1,8 @@
 //! Tests the engine with the counter example: seeds pass, runs are deterministic, and mutants are detected, shrunk,
 //! explained and reported.
 
+mod output;
+
 use std::time::Duration;
 
 use symbolon_engine::cli::{CommandStatus, Fuzz};
@@ -96,15 +98,17 @@ fn invalid_plan_is_rejected_with_its_location() {
 /// A test binary has no `replay` command, so `Fuzz::run` must not start it again.
 #[test]
 fn fuzz_as_a_library_call_reports_a_failure_and_keeps_its_plan() {
-    #[derive(clap::Parser)]
-    struct Arguments {
-        #[command(flatten)]
-        fuzz: Fuzz,
-    }
-    let keep = format!("{}/kept-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
-    let arguments = ["test", "--seeds", "0..5000", "--jobs", "1", "--failures", "1", "--keep", &keep];
-    let Arguments { fuzz } = clap::Parser::parse_from(arguments);
-    assert!(matches!(fuzz.run(&with_bug("answer-too-early")), Ok(CommandStatus::Badly)));
-    assert_eq!(std::fs::read_dir(&keep).expect("the directory was created").count(), 1);
-    std::fs::remove_dir_all(&keep).expect("the directory exists");
+    output::capture(|| {
+        #[derive(clap::Parser)]
+        struct Arguments {
+            #[command(flatten)]
+            fuzz: Fuzz,
+        }
+        let keep = format!("{}/kept-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+        let arguments = ["test", "--seeds", "0..5000", "--jobs", "1", "--failures", "1", "--keep", &keep];
+        let Arguments { fuzz } = clap::Parser::parse_from(arguments);
+        assert!(matches!(fuzz.run(&with_bug("answer-too-early")), Ok(CommandStatus::Badly)));
+        assert_eq!(std::fs::read_dir(&keep).expect("the directory was created").count(), 1);
+        std::fs::remove_dir_all(&keep).expect("the directory exists");
+    });
 }

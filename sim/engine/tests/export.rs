@@ -1,5 +1,7 @@
 //! Tests the export of client histories: the order of operations, both formats, and the command `history`.
 
+mod output;
+
 use std::fs;
 use std::path::Path;
 
@@ -223,29 +225,31 @@ fn a_run_without_operations_reports_its_failure() {
 
 #[test]
 fn the_command_exports_passed_and_failed_runs_and_rejects_runs_without_operations() {
-    let cases: [(&str, &str, u8, &[(&str, &str)]); 14] = [
-        ("1", "h", 0, &[("h", r#"{"write":1}"#)]),
-        ("2", "h", 1, &[("h", r#"{"write":2}"#)]),
-        ("2 --seed 3", "h.edn", 0, &[("h.edn", ":value 3")]),
-        ("1 --format porcupine", "h.edn", 0, &[("h.edn", r#"{"write":1}"#)]),
-        ("--seeds 2..4", ".", 1, &[("2.json", r#"{"write":2}"#), ("3.json", r#"{"write":3}"#)]),
-        ("2 --seeds 0..2 --format jepsen", ".", 0, &[("0.edn", ":value 0"), ("1.edn", ":value 1")]),
-        ("--seeds 4..6", ".", 1, &[("5.json", r#"{"write":5}"#)]),
-        ("--seeds 99..101", ".", 0, &[("99.json", r#"{"write":99}"#), ("100.json", "[\n]")]),
-        ("4", "h", 1, &[]),
-        ("1", "missing/h", 1, &[]),
-        ("100", "h", 2, &[]),
-        ("--seeds 100..1000000000", "new", 2, &[]),
-        ("--seeds 0..1 --seed 1", ".", 2, &[]),
-        ("", "h", 2, &[]),
-    ];
-    for (arguments, out, code, files) in cases {
-        let directory = tempfile::tempdir().unwrap();
-        assert_eq!(history(arguments, &directory.path().join(out)), code, "{arguments}");
-        assert_eq!(fs::read_dir(&directory).unwrap().count(), files.len(), "{arguments}");
-        for (file, part) in files {
-            let text = fs::read_to_string(directory.path().join(file)).unwrap();
-            assert!(text.contains(part), "{arguments}: {text}");
+    output::capture(|| {
+        let cases: [(&str, &str, u8, &[(&str, &str)]); 14] = [
+            ("1", "h", 0, &[("h", r#"{"write":1}"#)]),
+            ("2", "h", 1, &[("h", r#"{"write":2}"#)]),
+            ("2 --seed 3", "h.edn", 0, &[("h.edn", ":value 3")]),
+            ("1 --format porcupine", "h.edn", 0, &[("h.edn", r#"{"write":1}"#)]),
+            ("--seeds 2..4", ".", 1, &[("2.json", r#"{"write":2}"#), ("3.json", r#"{"write":3}"#)]),
+            ("2 --seeds 0..2 --format jepsen", ".", 0, &[("0.edn", ":value 0"), ("1.edn", ":value 1")]),
+            ("--seeds 4..6", ".", 1, &[("5.json", r#"{"write":5}"#)]),
+            ("--seeds 99..101", ".", 0, &[("99.json", r#"{"write":99}"#), ("100.json", "[\n]")]),
+            ("4", "h", 1, &[]),
+            ("1", "missing/h", 1, &[]),
+            ("100", "h", 2, &[]),
+            ("--seeds 100..1000000000", "new", 2, &[]),
+            ("--seeds 0..1 --seed 1", ".", 2, &[]),
+            ("", "h", 2, &[]),
+        ];
+        for (arguments, out, code, files) in cases {
+            let directory = tempfile::tempdir().unwrap();
+            assert_eq!(history(arguments, &directory.path().join(out)), code, "{arguments}");
+            assert_eq!(fs::read_dir(&directory).unwrap().count(), files.len(), "{arguments}");
+            for (file, part) in files {
+                let text = fs::read_to_string(directory.path().join(file)).unwrap();
+                assert!(text.contains(part), "{arguments}: {text}");
+            }
         }
-    }
+    });
 }

@@ -1,5 +1,7 @@
 //! Tests guided search on a combination lock, whose bug needs eight right digits in a row.
 
+mod output;
+
 use std::time::Duration;
 
 use clap::Parser;
@@ -109,23 +111,25 @@ fn mutant_search_returns_the_failing_plan_or_stops_at_its_limit() {
 
 #[test]
 fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
-    #[derive(Parser)]
-    struct Arguments {
-        #[command(flatten)]
-        search: Search,
-    }
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let search = |lock: &Lock, runs: &str| {
-        let keep = dir.path().to_str().expect("the path is text");
-        let arguments = ["search", "--jobs", "2", "--runs", runs, "--keep", keep];
-        let ended = Arguments::parse_from(arguments).search.run(lock).expect("the search runs");
-        let files = std::fs::read_dir(dir.path()).expect("the directory exists").flatten();
-        (ended, files.flat_map(|file| std::fs::read_to_string(file.path())).collect::<Vec<_>>())
-    };
-    assert!(
-        matches!(search(&Lock { has_bug: false, ..LOCK }, "100"), (CommandStatus::Well, files) if files.is_empty())
-    );
-    let (ended, files) = search(&LOCK, "20000");
-    assert!(matches!(ended, CommandStatus::Badly) && files.len() == 1);
-    assert_eq!(Script::read("", &files[0]).map(|plan| right_digits(&plan)), Ok(DIGITS));
+    output::capture(|| {
+        #[derive(Parser)]
+        struct Arguments {
+            #[command(flatten)]
+            search: Search,
+        }
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let search = |lock: &Lock, runs: &str| {
+            let keep = dir.path().to_str().expect("the path is text");
+            let arguments = ["search", "--jobs", "2", "--runs", runs, "--keep", keep];
+            let ended = Arguments::parse_from(arguments).search.run(lock).expect("the search runs");
+            let files = std::fs::read_dir(dir.path()).expect("the directory exists").flatten();
+            (ended, files.flat_map(|file| std::fs::read_to_string(file.path())).collect::<Vec<_>>())
+        };
+        assert!(
+            matches!(search(&Lock { has_bug: false, ..LOCK }, "100"), (CommandStatus::Well, files) if files.is_empty())
+        );
+        let (ended, files) = search(&LOCK, "20000");
+        assert!(matches!(ended, CommandStatus::Badly) && files.len() == 1);
+        assert_eq!(Script::read("", &files[0]).map(|plan| right_digits(&plan)), Ok(DIGITS));
+    });
 }
