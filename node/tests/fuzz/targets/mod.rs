@@ -26,7 +26,7 @@ pub const COLLECTIONS: usize = members::MEMBERS.len();
 
 /// A parser, or a family of them, with its invariants.
 pub struct Target {
-    /// The name of the target's directory under `fuzz/corpus/`.
+    /// The target's name. Its corpus is `fuzz/corpus/NAME.txt`.
     pub name: &'static str,
     /// Parses the bytes, and returns whether they were accepted. Panics if an invariant fails.
     pub check: fn(&[u8]) -> bool,
