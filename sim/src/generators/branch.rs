@@ -12,8 +12,7 @@ use super::scripted::{generate_scripted, pick};
 use super::scripted_http::generate_scripted_http;
 use crate::plan::action::*;
 use crate::plan::action::{App, Task};
-use crate::plan::names::NodeSelector;
-use crate::plan::{Act, KeyedRng, MAX_ACTS, Plan, PlanItem, Span, Step};
+use crate::plan::{Act, KeyedRng, MAX_ACTS, NodeSelector, Plan, PlanItem, Span, Step};
 
 /// A branch adds no step to a plan that has this many faults.
 const MAX_FAULTS: usize = 24;

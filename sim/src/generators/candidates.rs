@@ -8,8 +8,7 @@ use super::scripted::{generate_scripted, pick};
 use super::scripted_http::generate_scripted_http;
 use super::{client_load, oauth_flows, outages, password_links, recovery, workload};
 use crate::plan::action::{App, Errand, Kill, ScriptUser, StepAction, Task};
-use crate::plan::names::NodeSelector;
-use crate::plan::{Act, KeyedRng, Plan, PlanItem, Span, Step};
+use crate::plan::{Act, KeyedRng, NodeSelector, Plan, PlanItem, Span, Step};
 
 /// A generator of steps for a number of nodes. Most return no steps for most draws.
 type Workload = fn(KeyedRng, u64) -> Vec<Step>;

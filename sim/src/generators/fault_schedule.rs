@@ -6,8 +6,10 @@ use std::ops::Range;
 
 use super::generate::{self, groups, one_of, step};
 use crate::plan::action::*;
-use crate::plan::names::{NodeSelector, name};
-use crate::plan::{Act, ClockError, ClockShift, KeyedRng, Plan, PlanItem, Span, Start, Step, TokenSettings};
+use crate::plan::names::name;
+use crate::plan::{
+    Act, ClockError, ClockShift, KeyedRng, NodeSelector, Plan, PlanItem, Span, Start, Step, TokenSettings,
+};
 
 /// The label of this generator's random draws.
 const SCHEDULE: u64 = 72;

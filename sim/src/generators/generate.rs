@@ -5,10 +5,10 @@ use symbolon_engine::faults::random_split;
 
 use super::{membership, oauth_flows, outages, password_links, workload};
 use crate::plan::action::*;
-use crate::plan::names::{NodeSelector, name};
+use crate::plan::names::name;
 use crate::plan::{
-    Act, ClockError, ClockShift, CodePolicy, FaultProfile, GossipSettings, KeyedRng, Plan, PlanItem, Range,
-    SlowMessages, Span, Start, Step, TokenSettings,
+    Act, ClockError, ClockShift, CodePolicy, FaultProfile, GossipSettings, KeyedRng, NodeSelector, Plan, PlanItem,
+    Range, SlowMessages, Span, Start, Step, TokenSettings,
 };
 
 // The following constants are RNG keys, one for each part of a plan. Changing one changes the plans of existing

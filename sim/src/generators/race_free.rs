@@ -3,10 +3,10 @@
 
 use super::generate::{AUDITOR, one_of, rate};
 use crate::plan::action::*;
-use crate::plan::names::{NodeSelector, name};
+use crate::plan::names::name;
 use crate::plan::{
-    Act, ClockError, ClockShift, Expect, FaultProfile, GossipSettings, KeyedRng, Plan, PlanItem, Range, SlowMessages,
-    Span, Step, TokenSettings,
+    Act, ClockError, ClockShift, Expect, FaultProfile, GossipSettings, KeyedRng, NodeSelector, Plan, PlanItem, Range,
+    SlowMessages, Span, Step, TokenSettings,
 };
 
 const CLIENTS: u64 = 5;

@@ -4,9 +4,9 @@
 use super::generate::one_of;
 use crate::plan::action::*;
 use crate::plan::action::{App, ScriptUser, Task};
-use crate::plan::names::{NodeSelector, name};
+use crate::plan::names::name;
 use crate::plan::{
-    Act, ClockError, ClockShift, CodePolicy, KeyedRng, Plan, PlanItem, RECONNECT_MS, Span, Start, Step,
+    Act, ClockError, ClockShift, CodePolicy, KeyedRng, NodeSelector, Plan, PlanItem, RECONNECT_MS, Span, Start, Step,
 };
 
 const SCRIPT_RNG_KEY: u64 = 17;

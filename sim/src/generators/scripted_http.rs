@@ -4,8 +4,10 @@
 use super::scripted::{pick, step};
 use crate::plan::action::*;
 use crate::plan::action::{App, ScriptUser, Task};
-use crate::plan::names::{NodeSelector, name};
-use crate::plan::{Act, ClockError, ClockShift, CodePolicy, KeyedRng, Plan, PlanItem, Span, Start, Step};
+use crate::plan::names::name;
+use crate::plan::{
+    Act, ClockError, ClockShift, CodePolicy, KeyedRng, NodeSelector, Plan, PlanItem, Span, Start, Step,
+};
 
 const RNG_KEY: u64 = 18;
 const OPERATION_COUNT: u64 = 24;

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 use super::actions::NameRef;
 use crate::plan::action::StepAction;
-use crate::plan::read::{self, PlanError, line_of_key};
-use crate::plan::{Act, Expect, LinkSetting, Plan, PlanItem, Span, Step};
+use crate::plan::read::{self, line_of_key};
+use crate::plan::{Act, Expect, LinkSetting, Plan, PlanError, PlanItem, Span, Step};
 
 struct KnownNames<'p> {
     plan: &'p Plan,

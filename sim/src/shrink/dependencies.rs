@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use symbolon_engine::Failure;
 
 use crate::plan::action::{StepAction, Wait};
-use crate::plan::names::NodeSelector;
-use crate::plan::{Act, Expect, FaultProfile, Plan, PlanItem, SessionLiveness, Span, Step, TokenActivity};
+use crate::plan::{
+    Act, Expect, FaultProfile, NodeSelector, Plan, PlanItem, SessionLiveness, Span, Step, TokenActivity,
+};
 use crate::runner::actions::NameRef;
 
 /// The kinds of objects that the title of a step can name.

@@ -9,9 +9,8 @@ use symbolon_engine::{Failure, RunMode};
 
 use crate::modes::{core_mode, turmoil_mode};
 use crate::plan::action::StepAction;
-use crate::plan::names::NodeSelector;
 use crate::plan::patterns::{Origin, is_pattern, unmatched};
-use crate::plan::{FaultProfile, GossipSettings, Plan, PlanItem, Span, TokenSettings};
+use crate::plan::{FaultProfile, GossipSettings, NodeSelector, Plan, PlanItem, Span, TokenSettings};
 
 impl symbolon_engine::Plan for Plan {
     fn read(file: &str, text: &str) -> Result<Plan, String> {

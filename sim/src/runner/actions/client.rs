@@ -7,9 +7,8 @@ use symbolon_core::admin::{self, NewClientCredentials};
 
 use super::{Action, ActionDefinition, NameRef};
 use crate::client::{AdminRequest, Call, CallResult};
-use crate::plan::Plan;
 use crate::plan::action::{Auth, CreateClient, CreateClients, DeleteClient, EditClient, RotateSecret};
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 

@@ -11,9 +11,8 @@ use symbolon_core::time::Wall;
 
 use super::{Action, ActionDefinition};
 use crate::client::Call;
-use crate::plan::Plan;
 use crate::plan::action::{Expel, Leave, RotateKey, SeedAll, SetClusterKey, WithdrawKey};
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 

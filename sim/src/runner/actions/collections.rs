@@ -7,9 +7,8 @@ use symbolon_core::state::{CollectionInfo, CollectionValue, Scope};
 
 use super::{Action, ActionDefinition};
 use crate::client::api::segment;
-use crate::plan::Plan;
 use crate::plan::action::{DefineScope, Put, Remove, RemoveScope};
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 

@@ -8,9 +8,8 @@ use symbolon_core::wire::mark::Mark;
 
 use super::{Action, ActionDefinition, NameRef};
 use crate::checks::Detectability;
-use crate::plan::Plan;
 use crate::plan::action::{Clone, Equivocate, ForgeDots, LieAboutTime};
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 use crate::runner::SimulatedCluster;
 use crate::runner::byzantine::{ForgerySpec, broadcast_forgery, send_forgery, spare_incarnation};
 

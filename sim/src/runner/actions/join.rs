@@ -1,6 +1,5 @@
 //! Actions that create, revoke and redeem node invitations.
 
-use crate::client::join;
 use anyhow::{Context, Result, bail};
 use hyper::Method;
 use serde_json::Value;
@@ -10,10 +9,9 @@ use symbolon_core::state::PinnedPeer;
 use symbolon_core::testkit;
 
 use super::{Action, ActionDefinition};
-use crate::client::{AdminRequest, Admission, Applicant, Call, CallResult, NodeInvitation, ReplicaClient};
-use crate::plan::Plan;
+use crate::client::{AdminRequest, Admission, Applicant, Call, CallResult, NodeInvitation, ReplicaClient, join};
 use crate::plan::action::{InviteNode, Join, RevokeNodeInvitation};
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 

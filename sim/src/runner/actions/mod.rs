@@ -24,7 +24,6 @@ mod token;
 mod traffic;
 mod user;
 
-use crate::plan::action::with_actions;
 use std::borrow::Cow;
 
 pub use self::clock::REAL_CLOCKS;
@@ -32,9 +31,8 @@ pub use self::network::flip_bit;
 use super::names::NameBindings;
 use super::nodes::Nodes;
 use super::request::StepRequest;
-use crate::plan::action::StepAction;
-use crate::plan::names::NodeSelector;
-use crate::plan::{Plan, Span};
+use crate::plan::action::{StepAction, with_actions};
+use crate::plan::{NodeSelector, Plan, Span};
 
 /// Defines an action of the plan language.
 pub trait ActionDefinition {

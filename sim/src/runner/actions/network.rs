@@ -5,8 +5,7 @@ use symbolon_engine::faults;
 
 use super::{Action, ActionDefinition, NameRef, for_suffix};
 use crate::plan::action::{Clog, Cut, Forge, Forgery, Heal, Partition, Replay};
-use crate::plan::names::NodeSelector;
-use crate::plan::{KeyedRng, Plan, Span};
+use crate::plan::{KeyedRng, NodeSelector, Plan, Span};
 use crate::runner::nodes::{Links, Nodes};
 
 impl Partition {

@@ -3,9 +3,8 @@
 use anyhow::bail;
 
 use super::{Action, ActionDefinition};
-use crate::plan::Plan;
 use crate::plan::action::Perform;
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 use crate::workload::{CALLERS, Connection, Operation};

@@ -1,9 +1,8 @@
 //! Sustained traffic: each round gets a token on one node and introspects it on the next, rotating over nodes and clients.
 
 use super::{Action, ActionDefinition, NameRef};
-use crate::plan::Plan;
 use crate::plan::action::Traffic;
-use crate::plan::names::NodeSelector;
+use crate::plan::{NodeSelector, Plan};
 
 /// The most loops that one traffic step may run at a time.
 const MAX_LOOPS: usize = 256;
