@@ -56,7 +56,7 @@ fn every_mutant_is_caught() {
 /// Runs the plan that was shrunk from a seed, if the mutant has one.
 fn replay_shrunk(member: &CatalogueEntry) -> Option<SearchOutcome> {
     let found = format!("sim/tests/shrunk/{}.toml", member.name);
-    let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).unwrap();
+    let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).expect("a valid plan");
     let catch = symbolon_engine::mutant_search::mutant_failure(&member.world(), &plan).map(|failure| Detection {
         found,
         plan,
