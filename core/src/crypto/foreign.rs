@@ -1,6 +1,6 @@
 //! Third-party public keys, used to verify the signatures of clients and other issuers.
 
-use super::{Crypto, PublicPoint, Signature, normalize_s};
+use super::{Crypto, PublicPoint};
 
 /// A third party's public key, bound to one algorithm.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,9 +27,9 @@ pub struct RsaPublicKey {
 impl Crypto {
     /// Verifies a third party's signature. Unlike this cluster's own ECDSA signatures, it need not be in low-S form.
     pub fn is_signed_by(&self, key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool {
-        let ForeignKey::Es256(point) = key else { return self.jws.is_signed_by(key, message, signature) };
-        let signature = Signature::try_from(signature).ok().and_then(|signature| normalize_s(&signature));
-        let key = self.ecdsa.verifying_key(point);
-        key.zip(signature).is_some_and(|(key, signature)| key.verify(message, &signature))
+        match key {
+            ForeignKey::Es256(point) => self.ecdsa.verify_es256(point, message, signature),
+            _ => self.jws.is_signed_by(key, message, signature),
+        }
     }
 }

@@ -7,6 +7,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
 use zeroize::Zeroizing;
 
 use super::{Crypto, ForeignKey, PublicPoint, Signature, SigningKey, VerifyingKey};
@@ -72,6 +74,11 @@ pub trait JwsKeys: Send + Sync {
     fn verifying_key(&self, public: &JwsPublicKey) -> Option<Arc<dyn JwsVerifying>>;
     /// Verifies a third party's signature with an algorithm other than ES256.
     fn is_signed_by(&self, key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool;
+    /// Verifies a third party's HS256 signature in constant time.
+    fn verify_hs256(&self, secret: &[u8], message: &[u8], signature: &[u8]) -> bool {
+        Hmac::<Sha256>::new_from_slice(secret)
+            .is_ok_and(|mac| mac.chain_update(message).verify_slice(signature).is_ok())
+    }
 }
 
 /// A parsed private key for an algorithm other than ES256.

@@ -62,6 +62,11 @@ pub trait Ecdsa: Send + Sync {
     fn signing_key(&self, scalar: &[u8; 32]) -> Option<Arc<dyn SigningKey>>;
     /// The verifying key at this point, or `None` if the point is not on the curve.
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>>;
+    /// Verifies a third party's ES256 signature, which need not be in low-S form.
+    fn verify_es256(&self, point: &PublicPoint, message: &[u8], signature: &[u8]) -> bool {
+        let signature = Signature::try_from(signature).ok().and_then(|signature| normalize_s(&signature));
+        self.verifying_key(point).zip(signature).is_some_and(|(key, signature)| key.verify(message, &signature))
+    }
 }
 
 /// A parsed P-256 private key.

@@ -91,7 +91,7 @@ impl<'a> Assertion<'a> {
         let is_current = |secret: &&String| {
             bool::from(secret_matches(known, &Sha256::digest(secret.as_bytes()).into(), on.now.wall))
         };
-        shared.unwrap_or_default().iter().filter(is_current).any(|secret| self.0.verify_hmac(secret))
+        shared.unwrap_or_default().iter().filter(is_current).any(|secret| self.0.verify_hmac(on, secret))
     }
 
     /// When the assertion expires, in seconds since 1970; `None` if it is not valid now.

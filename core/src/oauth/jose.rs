@@ -3,7 +3,6 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
@@ -70,9 +69,8 @@ impl<'a> Jws<'a> {
     }
 
     /// Whether the HMAC was made with this secret.
-    pub fn verify_hmac(&self, secret: &str) -> bool {
-        let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
-        self.algorithm == HS256 && mac.chain_update(self.signing_input).verify_slice(&self.signature).is_ok()
+    pub fn verify_hmac(&self, on: &Context<'_>, secret: &str) -> bool {
+        self.algorithm == HS256 && on.crypto.jws.verify_hs256(secret.as_bytes(), self.signing_input, &self.signature)
     }
 
     /// Whether the owner of one of these keys signed the JWS (RFC 7517, section 5). The header may name the key.

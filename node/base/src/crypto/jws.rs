@@ -7,14 +7,13 @@ use aws_lc_rs::encoding::AsDer;
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeySize;
 use aws_lc_rs::signature::{
-    ECDSA_P256_SHA256_FIXED, ED25519, Ed25519KeyPair, KeyPair, ML_DSA_44, ML_DSA_44_SIGNING, ParsedPublicKey,
-    PqdsaKeyPair, RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_SHA256, RSA_PSS_2048_8192_SHA256, RsaKeyPair,
-    RsaPublicKeyComponents,
+    ED25519, Ed25519KeyPair, KeyPair, ML_DSA_44, ML_DSA_44_SIGNING, ParsedPublicKey, PqdsaKeyPair,
+    RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_SHA256, RsaKeyPair, RsaPublicKeyComponents,
 };
-use symbolon_core::crypto::{
-    ForeignKey, JwsAlgorithm, JwsKeys, JwsPublicKey, JwsSigning, JwsVerifying, Random, RsaPublicKey,
-};
+use symbolon_core::crypto::{ForeignKey, JwsAlgorithm, JwsKeys, JwsPublicKey, JwsSigning, JwsVerifying, Random};
 use zeroize::Zeroizing;
+
+use crate::crypto::foreign_jwt;
 
 /// The only exponent of our RSA keys.
 const EXPONENT: [u8; 3] = [1, 0, 1];
@@ -96,16 +95,11 @@ impl JwsKeys for AwsJws {
     }
 
     fn is_signed_by(&self, key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool {
-        let rsa = |RsaPublicKey { modulus, exponent }: &RsaPublicKey, algorithm| {
-            RsaPublicKeyComponents { n: &modulus[..], e: &exponent[..] }.to_parsed_public_key(algorithm)
-        };
-        let key = match key {
-            ForeignKey::Es256(point) => ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point),
-            ForeignKey::Rs256(key) => rsa(key, &RSA_PKCS1_2048_8192_SHA256),
-            ForeignKey::Ps256(key) => rsa(key, &RSA_PSS_2048_8192_SHA256),
-            ForeignKey::EdDsa(point) => ParsedPublicKey::new(&ED25519, point),
-        };
-        key.is_ok_and(|key| key.verify_sig(message, signature).is_ok())
+        foreign_jwt::verify(key, message, signature)
+    }
+
+    fn verify_hs256(&self, secret: &[u8], message: &[u8], signature: &[u8]) -> bool {
+        foreign_jwt::verify_hs256(secret, message, signature)
     }
 }
 

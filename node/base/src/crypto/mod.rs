@@ -1,5 +1,6 @@
 //! Production cryptography, password hashing, and the files that contain keys and secrets.
 
+mod foreign_jwt;
 pub mod identity;
 pub mod jws;
 pub mod password;

@@ -8,11 +8,12 @@ use aws_lc_rs::kem::{self, ML_KEM_768};
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, ParsedPublicKey};
 use symbolon_core::crypto::{
-    Aead, Crypto, DecapsulationKey, Ecdsa, KEM_CIPHERTEXT_BYTES, Kem, KemPublicKey, PublicPoint, Random, Secret32,
-    Signature, SigningKey, VerifyingKey, is_low_s, normalize_s, soft,
+    Aead, Crypto, DecapsulationKey, Ecdsa, ForeignKey, KEM_CIPHERTEXT_BYTES, Kem, KemPublicKey, PublicPoint, Random,
+    Secret32, Signature, SigningKey, VerifyingKey, is_low_s, normalize_s, soft,
 };
 use zeroize::Zeroizing;
 
+use crate::crypto::foreign_jwt;
 use crate::crypto::jws::AwsJws;
 use crate::crypto::signature_cache::{SignatureCache, SignatureDigest};
 
@@ -59,6 +60,10 @@ impl Ecdsa for AwsEcdsa {
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
         let key = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).ok()?;
         Some(Arc::new(AwsVerifyingKey { key, point: *point, verified: self.verified.clone() }))
+    }
+
+    fn verify_es256(&self, point: &PublicPoint, message: &[u8], signature: &[u8]) -> bool {
+        foreign_jwt::verify(&ForeignKey::Es256(*point), message, signature)
     }
 }
 
