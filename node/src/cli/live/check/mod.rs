@@ -4,7 +4,7 @@
 mod app;
 mod browser;
 mod certificate;
-mod id_token;
+mod jwt;
 mod report;
 mod round_robin;
 mod sign_in;

@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 
 use super::app::{CheckApp, JsonResponse};
 use super::browser::{Browser, redirect_error};
-use super::id_token::{self, ExpectedClaims};
+use super::jwt::TokenValidator;
 use super::report::failed;
 use super::test_objects::{CheckAppKind, REDIRECT_URI, TestObjects, random_text, with_test_objects};
 use super::{Check, CheckedNode, certificate, readiness};
@@ -213,15 +213,15 @@ impl SignInCheck<'_> {
         Ok(Tokens { id: text("id_token")?, access: text("access_token")?, refresh: text("refresh_token")? })
     }
 
-    /// Verifies the ID token with the keys of every node. Returns the subject.
+    /// Validates the ID token and the access token with the keys of every node. Returns the subject.
     async fn verify(&self, tokens: &Tokens, nonce: &str) -> Result<String, Failure> {
         let subject = Cell::new(String::new());
         self.everywhere("publishes the ID token's signing key", async |node| {
             let client = &self.check.node.peer_client;
             let keys = client.ask(&node.origin, ("GET", "/jwks"), None, None).await?.success(&node.origin)?.body;
-            let now_s = connection::now().seconds();
-            let expected = ExpectedClaims { issuer: self.issuer, client: &self.app.id, nonce, now_s };
-            subject.set(id_token::subject(&tokens.id, &keys, &expected)?);
+            let validator = TokenValidator { keys: &keys, issuer: self.issuer, client: &self.app.id };
+            subject.set(validator.validate_id_token(&tokens.id, nonce)?);
+            validator.validate_access_token(&tokens.access)?;
             Ok(())
         })
         .await?;
