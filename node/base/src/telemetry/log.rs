@@ -2,12 +2,13 @@
 
 use std::io::IsTerminal;
 
+use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Registry, fmt, registry, reload};
+use tracing_subscriber::{Registry, fmt, registry, reload};
 
 /// Changes the log level of the process.
-pub struct LogLevel(reload::Handle<EnvFilter, Registry>);
+pub struct LogLevel(reload::Handle<Targets, Registry>);
 
 impl LogLevel {
     /// Sets the log level to one of the values that the option `log.level` accepts.
@@ -31,7 +32,7 @@ pub fn start(level: &str, json: bool) -> LogLevel {
     LogLevel(handle)
 }
 
-fn filter(level: &str) -> EnvFilter {
-    EnvFilter::try_new(format!("warn,symbolon_node={level},symbolon_server={level},symbolon={level}"))
-        .unwrap_or_else(|_| EnvFilter::new("info"))
+/// Applies `level` to every crate whose name begins with `symbolon`. Dependencies log only warnings and errors.
+fn filter(level: &str) -> Targets {
+    Targets::new().with_default(LevelFilter::WARN).with_target("symbolon", level.parse().unwrap_or(LevelFilter::INFO))
 }
