@@ -39,8 +39,9 @@ async fn sign_ins_stay_local_and_name_only_known_users() {
     let attempts = [("bob", "alice123", json!(["bob"])), ("bob", "no", json!(["bob"])), ("typo", "no", Value::Null)];
     for (user, password, users) in attempts {
         let form = [("request", "to=/ui/account"), ("username", user), ("password", password)];
-        Browser::new(&world).post("/ui/sign-in", &form).await;
+        let response = Browser::new(&world).post("/ui/sign-in", &form).await;
         let entry = latest(&world, "login").await;
+        assert_eq!(entry["request_id"], response.header("x-request-id"));
         assert_eq!((&entry["address"], &entry["users"]), (&json!("127.0.0.1"), &users), "{entry}");
         assert!(entry["entry_id"].is_null(), "{entry}");
     }

@@ -374,7 +374,10 @@ async fn log_contains_no_secret_at_any_level() {
     let token = between(&caller.form("/token", &form).await, r#""access_token":""#, "\"");
     caller.form("/token", &format!("{form}&grant_type=again")).await;
     caller.form("/revoke", &format!("client_id={id}&client_secret={secret}&token={token}")).await;
+    let audit_log = caller.ask("GET", "/api/admin/audit", &cookie_line, None).await;
     caller.ask("POST", "/api/auth/logout", &cookie_line, None).await;
+    let headers = format!("Accept: text/html\r\nX-Request-Id: {secret}\r\n");
+    let error_page = caller.ask("GET", &format!("/{secret}?code={secret}"), &headers, None).await;
     drop(process);
 
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
@@ -382,6 +385,13 @@ async fn log_contains_no_secret_at_any_level() {
     let value = cookie.split_once('=').expect("a pair").1;
     for secret in ["alice123", "wrong-password", "argon2", key, value, &*secret, &*token] {
         assert!(!log.contains(secret), "{secret} stands in the log: {log}");
+    }
+    let [change_id, error_id] = [&created, &error_page].map(|response| between(response, "x-request-id: ", "\r"));
+    assert_ne!(change_id, error_id);
+    assert!(audit_log.contains(&format!(r#""request_id":"{change_id}""#)), "{audit_log}");
+    assert!(error_page.contains(&format!("<code>{error_id}</code>")), "{error_page}");
+    for (id, field) in [(change_id, "create_client"), (error_id, "status=404")] {
+        assert!(between(&log, &format!("INFO request{{id={id}}}"), "\n").contains(field), "{log}");
     }
 }
 

@@ -101,7 +101,12 @@ async fn changes_of_plain_collections_are_recorded_under_their_own_names() {
         ("edit_group", "scopes/payroll", "edit_group"),
     ];
     for (request, subject, _) in cases {
-        recording.noted(&Fact::Changed { actor: Actor::Operator, request, subject: subject.into() });
+        recording.noted(&Fact::Changed {
+            actor: Actor::Operator,
+            request,
+            subject: subject.into(),
+            request_id: None,
+        });
     }
     recording.end().await;
     let recorded = lines(&path).into_iter().filter_map(|line| match line.what {

@@ -33,6 +33,9 @@ pub enum Fact {
         /// What it concerned.
         #[serde(skip)]
         subject: String,
+        /// The ID of the HTTP request.
+        #[serde(skip)]
+        request_id: Option<String>,
     },
     /// A request changed a user's password or factors, and the user must be notified.
     CredentialsChanged {

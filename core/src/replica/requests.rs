@@ -233,10 +233,11 @@ impl Replica {
             return;
         }
         let (request, subject) = (draft.action, draft.entry.subject.clone());
+        let (actor, request_id) = (pending.actor.clone(), draft.entry.request_id.clone());
         perform!(TrailForgotten, {
             self.commit_audit(draft, basis.cells);
         });
-        self.journal.defer(DeferredEffect::Note(Fact::Changed { actor: pending.actor.clone(), request, subject }));
+        self.journal.defer(DeferredEffect::Note(Fact::Changed { actor, request, subject, request_id }));
     }
 
     /// Applies one change, and records in `basis` which kinds of data it modified.

@@ -281,6 +281,11 @@ pub trait AnyQuestion: Send + Sync {
         None
     }
 
+    /// The ID of the HTTP request, for the log and the audit log.
+    fn request_id(&self) -> Option<String> {
+        None
+    }
+
     /// Whether the request's audit entry stays on this node, whatever its action.
     fn is_routine(&self) -> bool {
         false

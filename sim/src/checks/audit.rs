@@ -48,7 +48,7 @@ impl Check for AuditCheck {
                     bail!("{} wrote an audit log entry that omits an affected user: {action}", moment.name());
                 }
             }
-            Observation::Noted(Fact::Changed { actor, request, subject }) => {
+            Observation::Noted(Fact::Changed { actor, request, subject, .. }) => {
                 let (actor, action, subject) = (actor.to_string(), (*request).into(), subject.clone());
                 let line = AuditEntry { actor, action, subject, ..AuditEntry::default() }.to_bytes();
                 // The stored line may end with more fields, which list the changed objects. So the closing brace is cut

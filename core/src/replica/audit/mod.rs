@@ -40,6 +40,7 @@ impl Replica {
             entries: cells.take(MAX_ENTRIES).map(cell_name).collect(),
             details: question.details(before),
             address: pending.actor.address().map(str::to_owned).or_else(|| question.client_address()),
+            request_id: question.request_id(),
             ..AuditEntry::default()
         };
         if let Some(sync) = UserSync::from_changes(action, changes, before) {

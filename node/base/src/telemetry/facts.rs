@@ -80,7 +80,9 @@ impl FactLogger {
     pub fn note(&self, fact: &Fact) {
         match fact {
             Fact::Booted { incarnation, cells } => info!(incarnation = incarnation.0, cells, "booted"),
-            Fact::Changed { actor, request, subject } => {
+            Fact::Changed { actor, request, subject, request_id } => {
+                // The driver reports the change once it is durable, outside the request's task.
+                let _span = super::request_span(request_id.as_deref()).entered();
                 self.count_change(request);
                 info!(actor = %actor, request, subject, "changed");
             }

@@ -26,7 +26,7 @@ pub fn start(level: &str, json: bool) -> LogLevel {
         .with_ansi(std::io::stderr().is_terminal())
         // The logger's own errors would go to standard error too, and panic if the terminal is gone.
         .log_internal_errors(false);
-    let lines = if json { lines.json().flatten_event(true).boxed() } else { lines.boxed() };
+    let lines = if json { lines.json().flatten_event(true).with_span_list(false).boxed() } else { lines.boxed() };
     // This fails only if logging was already started.
     registry().with(filter).with(lines).try_init().unwrap_or_default();
     LogLevel(handle)

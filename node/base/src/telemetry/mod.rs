@@ -11,12 +11,15 @@ mod log;
 mod meters;
 mod outage;
 mod refusals;
+mod request_id;
 mod sign_ins;
 
 pub use facts::FactLogger;
 pub use info_gauges::InfoGauges;
 pub use log::{LogLevel, start as start_logging};
 pub use meters::{DriverLoad, Metrics, Route};
+pub(crate) use request_id::request_span;
+pub use request_id::{RequestId, RequestIdGenerator};
 pub use sign_ins::{OK, SignInMethod};
 
 // Released names.

@@ -52,6 +52,7 @@ use tokio::sync::watch;
 use self::account::sign_in_methods;
 use self::admin::{audit_log, bearer, input, operator};
 use self::login::{forgot, guesses, link, second_factor, session, sign_in_pages, upstream};
+use self::middleware::request_log::{RequestLog, RequestSummary};
 use self::middleware::routing::Routes;
 use self::middleware::{cors, error, limit, origin, well_known};
 use self::oauth::{device, keycloak, password_login, public, register, signing_queue};
@@ -110,6 +111,7 @@ struct App {
     /// Limits the rejected API tokens of one address.
     token_failures: limit::Limiter<IpAddr>,
     refusals: audit_log::RefusalLimits,
+    request_log: RequestLog,
     uploads: uploads::Uploads,
     signing_queue: signing_queue::SigningQueue,
     counts: ops::CountCache,
@@ -215,6 +217,7 @@ impl Responder {
             proofs: operator::OperatorReplayCache::default(),
             token_failures: limit::Limiter::new(bearer::FAILURES, key),
             refusals: audit_log::RefusalLimits::new(key),
+            request_log: RequestLog::new(key),
             uploads: uploads::Uploads::default(),
             signing_queue: signing_queue::SigningQueue::for_available_cores(),
             counts: ops::CountCache::default(),
@@ -245,7 +248,8 @@ impl Responder {
 impl server::Respond for Responder {
     fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> BoxFuture<Response<Body>> {
         let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
-        Box::pin(task::for_client(client, async move {
+        let id = self.app.request_log.ids.generate();
+        Box::pin(task::for_client(client, Some(id), async move {
             well_known::normalize_path(&self.app, &mut request);
             let is_open_realm = keycloak::rewrite(&self.app, &mut request);
             let realm_cors = is_open_realm.then(|| cors::CredentialedCors::of(&request));
@@ -262,7 +266,9 @@ impl server::Respond for Responder {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
             };
-            if let Some(mut content) = response.extensions_mut().remove::<error::ErrorContent>() {
+            let content = response.extensions_mut().remove::<error::ErrorContent>();
+            let error = content.as_ref().map(|content| content.error);
+            if let Some(mut content) = content {
                 origin::log_rejection(&self.app, &content);
                 if let Some(reader) = reader {
                     content.message = reader.text.localize(&content.reason).into_owned();
@@ -276,9 +282,12 @@ impl server::Respond for Responder {
             if let Some(realm_cors) = realm_cors {
                 realm_cors.allow(response.headers_mut());
             }
-            response.headers_mut().insert(DATE, date(self.app.now()));
+            let now = self.app.clock.now();
+            response.headers_mut().insert(DATE, date(now.wall));
             let micros = self.app.clock.micros().saturating_sub(began);
             self.app.meters.request(route, response.status().as_u16(), micros);
+            let summary = RequestSummary { id, route, error, duration_us: micros };
+            self.app.request_log.finish(summary, &mut response, now.tick);
             response
         }))
     }

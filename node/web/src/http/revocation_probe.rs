@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use symbolon_core::request::{self, AnyAnswer, AnyQuestion, AuditDetails, Context, Outcome};
 use symbolon_core::state::{View, WriteKind};
+use symbolon_server_base::runtime::task;
+use symbolon_server_base::telemetry::RequestId;
 
 /// Reports on the latest decision of the question that it wraps.
 #[derive(Clone, Default)]
@@ -23,10 +25,11 @@ pub(super) fn wrap(
     client: Option<IpAddr>,
     is_routine: bool,
 ) -> Box<dyn AnyQuestion> {
-    if probe.is_none() && client.is_none() && !is_routine {
+    let request_id = task::request_id();
+    if probe.is_none() && client.is_none() && request_id.is_none() && !is_routine {
         question
     } else {
-        Box::new(ProbedQuestion { question, probe, client, is_routine })
+        Box::new(ProbedQuestion { question, probe, client, request_id, is_routine })
     }
 }
 
@@ -34,6 +37,7 @@ struct ProbedQuestion {
     question: Box<dyn AnyQuestion>,
     probe: Option<RevocationProbe>,
     client: Option<IpAddr>,
+    request_id: Option<RequestId>,
     is_routine: bool,
 }
 
@@ -58,6 +62,10 @@ impl AnyQuestion for ProbedQuestion {
 
     fn client_address(&self) -> Option<String> {
         self.client.map(|address| address.to_string())
+    }
+
+    fn request_id(&self) -> Option<String> {
+        self.request_id.map(|id| id.as_str().to_owned())
     }
 
     fn is_routine(&self) -> bool {

@@ -192,7 +192,7 @@ texts! {
     problem: Problem {
         not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
         for_operators, no_page, no_page_lead(link), foreign_form, foreign_form_lead, elsewhere, elsewhere_lead(link, place), failed, failed_lead(link),
-        error, received, other_user, other_user_lead(user), site_expired, site_expired_lead(link, app)
+        error, received, request_id, other_user, other_user_lead(user), site_expired, site_expired_lead(link, app)
     }
     account: Account {
         title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console,

@@ -36,6 +36,7 @@ const SECRETS_ON_PAGES: [&str; 5] =
 pub(crate) fn check(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -> Result<()> {
     ensure!(page.status < 500 || page.status == 503, "the node returned a server error");
     ensure!(!page.header("date").is_empty(), "the Date header is missing");
+    ensure!(!page.header("x-request-id").is_empty(), "the X-Request-Id header is missing");
     ensure!(!page.text.contains(settings::SECRET), "the response contains a secret of the settings");
     let cookies = SetCookie::all(page)?;
     cookies.iter().try_for_each(|cookie| cookie.check(probe))?;

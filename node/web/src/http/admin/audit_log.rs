@@ -153,10 +153,11 @@ impl App {
         self.note_entry(actor, AuditEntry { action: action.into(), subject, ..AuditEntry::default() });
     }
 
-    /// Adds the actor, the client's address and the users to a local entry, and writes it.
+    /// Adds the actor, the client's address, the request ID and the users to a local entry, and writes it.
     fn note_entry(&self, actor: &Actor, mut entry: AuditEntry) {
         (entry.actor, entry.subject) = (actor.to_string(), shorten(entry.subject));
         entry.address = actor.address().map(str::to_owned).or_else(|| Some(task::client_address()?.to_string()));
+        entry.request_id = task::request_id().map(|id| id.as_str().to_owned());
         entry.identify_users(&self.handle.view(), actor.user());
         self.handle.note(&entry, self.now());
     }

@@ -6,5 +6,6 @@ pub(super) mod limit;
 pub(super) mod origin;
 pub(super) mod read;
 pub(super) mod reply;
+pub(super) mod request_log;
 pub(super) mod routing;
 pub(super) mod well_known;

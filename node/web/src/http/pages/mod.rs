@@ -21,6 +21,8 @@ use symbolon_core::oauth::Form;
 use symbolon_core::uri;
 use symbolon_server_base::formats::mail_message::is_email_address;
 use symbolon_server_base::formats::urls;
+use symbolon_server_base::runtime::task;
+use symbolon_server_base::telemetry::RequestId;
 
 use self::branding::LogoStyle;
 use self::names::NameLookup;
@@ -133,6 +135,11 @@ impl Site {
             help,
             names: NameLookup::of(app),
         }
+    }
+
+    /// The ID that error pages show, so that users can report it.
+    pub(super) fn request_id(&self) -> Option<RequestId> {
+        task::request_id()
     }
 
     pub(super) fn brand(&self) -> Brand<'_> {

@@ -71,7 +71,7 @@ impl Question for Attempt {
 
 impl Authenticate for Binds {
     fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> BoxFuture<Result<Binding, LdapResult>> {
-        Box::pin(task::for_client(Some(caller), async move {
+        Box::pin(task::for_client(Some(caller), None, async move {
             let actor = Actor::Anonymous(caller.to_string());
             match bind.guessed_name().map(|name| self.app.handle.view().resolve_login_name(name)) {
                 Some(user) => self.guess(&actor, bind, user).await,
