@@ -18,6 +18,7 @@ use symbolon_server_base::runtime::handle::{Input, ReplicaAnswer, SharedState};
 use symbolon_server_base::runtime::shutdown::stopped;
 use symbolon_server_base::runtime::task;
 use tokio::sync::{mpsc, oneshot, watch};
+use tracing::{Instrument, Span};
 
 /// The maximum number of inputs handled in one batch, so that their writes share a transaction.
 const BATCH: usize = 64;
@@ -49,7 +50,7 @@ pub struct Driver {
     reports: mpsc::UnboundedReceiver<StoreReport>,
     ports: Ports,
     shared: Arc<SharedState>,
-    completions: (mpsc::UnboundedSender<Event>, mpsc::UnboundedReceiver<Event>),
+    completions: (mpsc::UnboundedSender<Completion>, mpsc::UnboundedReceiver<Completion>),
     waiters: BTreeMap<CallId, Waiter>,
     last_call: u64,
     submitted: WriteId,
@@ -61,6 +62,9 @@ pub struct Driver {
     /// Inputs that were queued while no replica was running.
     missed: usize,
 }
+
+/// The result of a background task, and the span in which the replica handles it.
+type Completion = (Event, Span);
 
 enum Waiter {
     Peer(oneshot::Sender<Result<Vec<u8>, Reject>>),
@@ -126,7 +130,7 @@ impl Driver {
                 biased;
                 () = stopped(stop) => self.end = Some(ExitReason::Stopped),
                 Some(report) = self.reports.recv() => self.report(report),
-                Some(event) = self.completions.1.recv() => self.step(event),
+                Some((event, span)) = self.completions.1.recv() => span.in_scope(|| self.step(event)),
                 _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
                 () = tokio::time::sleep(wait) => self.step(Event::Tick),
                 count = inputs.recv_many(&mut batch, BATCH), if accepts_input => match count {
@@ -246,7 +250,7 @@ impl Driver {
                 Effect::Work { call, work } => {
                     let (work, done) = (self.ports.blocking_pool.work(work), self.completions.0.clone());
                     task::spawn(async move {
-                        done.send(Event::Worked { call, outcome: work.await }).ok();
+                        done.send((Event::Worked { call, outcome: work.await }, Span::none())).ok();
                     });
                 }
                 Effect::Note(fact) => self.note(&fact),
@@ -265,15 +269,17 @@ impl Driver {
         let (peer, origin, max_reply_bytes) = (to.node, to.address, MAX_FRAME_BYTES);
         let request = PeerRequest { peer, origin, path, payload, node, proof: None, timeout, max_reply_bytes };
         let (answer, done) = (self.ports.net.exchange(request), self.completions.0.clone());
+        // A round often starts while the previous one's reply is handled, and must not become its child.
+        let span = tracing::error_span!(parent: None, "gossip", %peer, round = exchange.0);
         task::spawn(async move {
-            let event = match answer.await {
+            let event = match answer.instrument(span.clone()).await {
                 Ok(bytes) => Event::Returned { exchange, bytes },
                 Err(NetError { status, reason, problem }) => {
-                    tracing::debug!(peer = %to.node, problem, "exchange failed");
+                    tracing::debug!(parent: &span, %peer, problem, "exchange failed");
                     Event::Failed { exchange, status, reason }
                 }
             };
-            done.send(event).ok();
+            done.send((event, span)).ok();
         });
     }
 
